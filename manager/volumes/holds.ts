@@ -21,7 +21,7 @@ function changeHolds(
   }
 }
 
-/** Throws if one of the replicas has a pinned hold, so that its volumes may not be from one moment. */
+/** Throws if one of the replicas has a pinned hold: a restore has replaced only some of its volumes. */
 export function mustNotBeHalfRestored(
   view: StoreView,
   replicas: readonly Pick<Held, "serviceId" | "slot">[],
@@ -37,8 +37,9 @@ export function mustNotBeHalfRestored(
 }
 
 /**
- * Gives each replica a new hold on its `nodeId`. A pinned one outlasts the operation, its lease and its leader. So the lease
- * does not entitle the caller to replace it: only {@link releaseHolds} ends it, once the replica has a whole set.
+ * Gives each replica a new hold on its `nodeId`. A pinned hold outlasts its operation and its leader, so that a
+ * half-restored replica stays stopped. Another operation may not replace it; only {@link releaseHolds} ends it, once
+ * all volumes are restored.
  */
 export function putHolds(
   tx: Transaction,
@@ -64,7 +65,10 @@ export function releaseOn(tx: Transaction, replicas: readonly Held[], nodeId: st
   );
 }
 
-/** Lets the replicas start on `nodeId`, or on the nodes of their holds. One that did not run is only no longer kept from it. */
+/**
+ * Releases the holds, so that the replicas start on `nodeId`, or else on their holds' nodes. A hold without a node, for
+ * a replica that was not running, is simply removed.
+ */
 export function releaseHolds(tx: Transaction, replicas: readonly Held[], nodeId = ""): void {
   changeHolds(tx, replicas, (holds, own) =>
     holds.flatMap((hold) => {

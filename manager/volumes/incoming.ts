@@ -8,14 +8,14 @@ import type { PlacedVolume } from "./records/copy-draft.ts";
 
 const DISCARD_WAIT_MS = 60_000;
 
-/** Takes the lease on a volume. Throws if another operation holds it. */
+/** Takes the leader's in-memory lease on a volume, which keeps other operations off it. Throws if another operation has it. */
 export function leaseVolume({ leases }: DataModules, { nodeId, volume }: PlacedVolume): Disposable {
   return leases.take(copyId(nodeId, volume), `volume ${volume.name}`);
 }
 
 /**
- * Removes the volume that collected new data for `placed`, even after the client has disconnected. If its node is
- * unreachable, it stays until the next attempt, and is listed as unused.
+ * Removes the temporary "incoming" volume that received new data for a volume, even after the client has disconnected.
+ * If its node is unreachable, it stays until the next attempt, and is listed as unused.
  */
 export async function discardIncoming(
   { nodes, clock, log }: DataModules,

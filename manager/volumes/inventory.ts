@@ -44,7 +44,7 @@ export async function listVolumes(
   const { version } = store;
   const onAnswer = (nodeId: string, answer: Inventory): Promise<void> =>
     records.note(nodeId, answer, { version, name }, signal).catch((error: unknown) => {
-      // Listing must still work: the user may be looking for what fills the leader's disk.
+      // Ignore a full disk on the leader: the user may be listing volumes to find what fills it.
       if (!isSwarmError(error, "exhausted")) throw error;
     });
   const found = await askForVolumes(modules, request, signal, onAnswer);

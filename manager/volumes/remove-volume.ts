@@ -41,7 +41,7 @@ function hasName(listed: NodeVolume): listed is ListedVolume {
   return listed.volume !== null;
 }
 
-/** Whether a move, backup or restore is using the copy, or the volume whose data it holds. */
+/** Whether a move, backup or restore is using the copy, or its original if it is an incoming or replaced volume. */
 function isBusy({ leases }: DataModules, { nodeId, volume }: ListedVolume): boolean {
   return leases.has(copyId(nodeId, volume)) || leases.has(copyId(nodeId, originalOf(volume)));
 }
@@ -140,7 +140,7 @@ async function find(
   const [silent] = unasked;
   if (silent && listed.length < 2)
     throw unavailable(silent.reason + (node ? "" : ". Name the node with --node"));
-  // With `force` the user may mean a record, so the only copy with data is not assumed.
+  // With `force`, the user may mean a record without a volume, so records count as candidates too.
   const [found, other] = force || listed.length === 0 ? all : listed;
   if (other) throw ambiguous(modules, name, all);
   if (found) return found;
@@ -234,7 +234,7 @@ export async function removeVolume(
   if (record && isOutdated(record) && !request.force)
     await refreshSuccessors(modules, found, signal);
   mustOwnAlone(modules, found);
-  // The next refusal would name these services.
+  // Check ownership first, because the error of `mustBeRemovable` would reveal these services' names.
   if (record && !isOutdated(record) && !request.force)
     mustOwnServices(modules, mayBeNeededBy(store.view, record));
   mustBeRemovable(request, modules, found);

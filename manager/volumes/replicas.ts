@@ -1,4 +1,7 @@
-/** The replicas whose volumes are copied: what they mount, and how they are stopped and restarted. */
+/**
+ * Stops and restarts the replicas whose volumes are moved, backed up or restored. A "hold" in the service keeps a
+ * replica stopped.
+ */
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { slotOf } from "../../model/task-name.ts";
@@ -45,7 +48,7 @@ export function usersOf(view: StoreView, node: Node, volume: VolumeName): readon
 
 /**
  * What would have to change for the scheduler to put the task on that node; empty if nothing.
- * @param ignored the filters for states of copies that the operation itself sets or clears
+ * @param ignored the scheduler's filters to skip, for states of copies that the operation itself sets or clears
  */
 export function obstacleIn(info: NodeInfo, task: Task, ignored: readonly Filter[]): string {
   const { lacks } = judge(task, info);
@@ -78,7 +81,7 @@ function refusal(task: Task, why: string): SwarmError {
   return failedPrecondition(`${replicaName(task)} cannot be stopped: ${why}`);
 }
 
-/** Why the stop rule keeps some of `tasks` from stopping together; empty if it lets them. */
+/** Why `tasks` may not stop together, such as `skep.min-available`; empty if they may. */
 function limitOn({ store, clock }: DataModules, tasks: readonly Task[]): string {
   const { view } = store;
   const contexts = new Map<string, StoredRuleContext>();
@@ -105,14 +108,17 @@ export function mustStayAvailable(
     throw refusal(first, `${limit}. Bring its missing replicas back first, or use ${forceFlags}`);
 }
 
-/** Says so if a forced operation breaks a limit: `--force` may have been given for another reason. */
+/** Warns if a forced operation breaks `skep.min-available`, since `--force` may have been given for another reason. */
 function warnIfBelowMinimum(modules: DataModules, tasks: readonly Task[], client: Client): void {
   const limit = limitOn(modules, tasks);
   if (limit !== "")
     client.report({ step: "warning", message: `--force goes on although ${limit}` });
 }
 
-/** Whether the task's orchestrator knows holds. A global service has one at a time, for one node. A one-off run cannot begin again. */
+/**
+ * Whether the replica can be stopped with a hold and restarted. Jobs and one-off runs cannot. A global service has one
+ * hold at a time, for one node.
+ */
 export function canBeHeld({ view }: Store, { serviceId }: Task): boolean {
   const service = view.service.get(serviceId);
   const mode = service?.isOneOff ? undefined : service?.spec?.mode;
@@ -136,7 +142,7 @@ export function mustBeHoldable(modules: DataModules, task: Task): void {
   const busy = "it is being stopped or replaced. Try again afterwards";
   if (!node || !now || !isLive(now)) throw refusal(task, busy);
   if (others.length > 0) {
-    // A replacement that the stop rule holds up does not end by itself.
+    // Name the cause if the replacement is blocked, as by `skep.min-available`, since waiting would not help then.
     const successor = others.find(isWanted);
     const cause = successor && (limitOn(modules, [now]) || successor.origin?.waitsFor);
     const next = `Next: swarm service ps ${service.spec.annotations?.name}`;
@@ -148,7 +154,10 @@ export function mustBeHoldable(modules: DataModules, task: Task): void {
   mustStayAvailable(modules, [now]);
 }
 
-/** Takes the lease on a replica, which covers its hold. Throws if another operation has it. */
+/**
+ * Takes the leader's in-memory lease on a replica. Its hold is released when the lease ends. Throws if another
+ * operation has it.
+ */
 export function leaseReplica({ leases }: DataModules, replica: Task): Disposable {
   return leases.take(slotLease(replica.serviceId, replica.slot), replicaName(replica));
 }
@@ -169,7 +178,7 @@ export async function hold(modules: DataModules, task: Task, client: Client): Pr
   );
   const hasStopped = (view: StoreView): true | undefined => {
     const tasks = tasksInSlot(view, task);
-    // It may have failed and been replaced between the check and the hold.
+    // The task may have failed and been replaced between the check and the hold.
     if (tasks.some((other) => other.nodeId !== "" && other.nodeId !== nodeId && !hasEnded(other)))
       throw refusal(task, "it has been replaced on another node");
     if (tasks.every(hasEnded)) return true;

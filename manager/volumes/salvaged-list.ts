@@ -1,4 +1,4 @@
-/** The list of volumes for users when the usual one has failed, so that one bad record does not hide the others. */
+/** A fallback listing of volumes for when the normal one hits a bug, so that one bad record does not hide the others. */
 import { InvariantError } from "../../lib/assert.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { REQUESTS_APART_MS, type Work } from "../../lib/faults.ts";
@@ -15,7 +15,10 @@ import type { DataModules } from "./modules.ts";
 import { described, unlisted } from "./records/listing.ts";
 import { visibleVolumes } from "./team-scope.ts";
 
-/** The doctor reads the records too. Its success must not end the fault of another kind of list. */
+/**
+ * The key under which a failed listing is tracked. Each kind has its own, so that a successful one for `swarm doctor`
+ * does not clear another's fault.
+ */
 export function listingOf({ recorded, troubled, name, node }: ListVolumesWork): Work {
   const source = troubled ? "troubled volumes" : recorded ? "volume records" : "volumes";
   const part = name === "" && node === "" ? "all" : "some";
@@ -27,9 +30,10 @@ function idOf({ nodeId, volume }: NodeVolume): string {
 }
 
 /**
- * Describes each volume alone. The result says that it is incomplete, and protects every volume, because the records may
- * be outdated. Only a caller that asks for it gets it: one that guards data takes a missing volume or user for no data.
- * @param error what has ended the usual list. It is thrown again, unless it is a bug that can be reported
+ * Describes each volume separately. The result is marked as incomplete, and every volume as protected, since the
+ * records may be outdated. Only a request with `partial` gets it, because a caller that protects data would take a
+ * missing entry for no data.
+ * @param error the error of the normal listing. It is rethrown, unless it is a bug that can be reported
  */
 export async function salvagedList(
   modules: DataModules,

@@ -1,4 +1,4 @@
-/** Limits an operation to the volumes and replicas of the team that has asked for it. Refusals name nothing foreign. */
+/** Limits an operation to the volumes and replicas of the requesting team. Errors never name another team's objects. */
 import { SwarmError } from "../../lib/errors.ts";
 import { isOwnedBy } from "../../model/data/volume-access.ts";
 import { copyId } from "../../model/data/volume-copies.ts";

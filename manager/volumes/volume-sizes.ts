@@ -36,7 +36,7 @@ export class VolumeSizes {
     this.#life = life;
   }
 
-  /** The volumes, with the sizes and times that are known in time. */
+  /** Adds sizes and change times to the volumes, as far as they can be measured within {@link WAIT_MS}. */
   async add(volumes: readonly NodeVolume[], signal: AbortSignal): Promise<readonly NodeVolume[]> {
     using limit = deadline(this.#modules.clock, WAIT_MS, signal);
     const measured = volumes.slice(0, MEASURED_MAX).map(async (one) => {

@@ -17,11 +17,14 @@ import { listVolumesWork, volumeWork } from "../../node-work/node-calls.ts";
 import { copiesOf } from "../../store/volume-lookup.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 
-/** A volume is copied again while its task runs, as long as the last pass took longer than this, to shrink the rest. */
+/**
+ * A volume is copied again while its task runs if the last pass took longer than this, so that less remains for the
+ * downtime.
+ */
 const QUICK_COPY_MS = 3_000;
 const LIVE_COPIES_MAX = 3;
 
-/** The step that is reported to the client for each run of rsync. */
+/** The receiver's step for each kind of rsync run. The keys are the progress steps that the client sees. */
 const RUNS = {
   copy: Step.RECEIVE,
   "copy-changes": Step.RECEIVE,
@@ -36,7 +39,10 @@ export class VolumeTransfer {
   readonly #modules: DataModules;
   readonly #client: Client;
   #found: Pick<NodeVolume, "labels" | "sizeBytes"> = { labels: {}, sizeBytes: 0 };
-  /** The way of the last run. Once relayed, later runs do not wait for a connection while the replica is stopped. */
+  /**
+   * How the last run was sent. After a relay through the leader, later runs skip the direct attempt, whose timeout
+   * would add to the downtime.
+   */
   #route: "direct" | "relayed" | undefined;
 
   constructor(from: PlacedVolume, to: PlacedVolume, modules: DataModules, client: Client) {
@@ -77,7 +83,8 @@ export class VolumeTransfer {
     try {
       await this.#run("verify", true);
     } catch (error) {
-      // A program that writes through a memory mapping changes files without changing their times.
+      // The checksums differ: writes through mmap can change a file without its mtime, so the copy skipped it. Repair by
+      // checksum.
       if (!isSwarmError(error, "aborted")) throw error;
       await this.#run("repair", true);
       await this.#run("verify", true);

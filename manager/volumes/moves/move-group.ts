@@ -50,17 +50,20 @@ export interface Resident {
 export interface NodeContents {
   readonly node: Node;
   readonly residents: readonly Resident[];
-  /** The volumes that it has listed, by their `volumeKey`. */
+  /** The volumes that the node has listed, by their `volumeKey`. */
   readonly listed: ReadonlyMap<string, NodeVolume>;
 }
 
-/** Replicas that share volumes, directly or through each other, or that keep to one machine. */
+/**
+ * Replicas that must move together: they share volumes, directly or through each other, or their stack is confined to
+ * one node.
+ */
 export interface Group {
   readonly members: readonly Resident[];
   readonly copied: readonly VolumeName[];
-  /** Those that refer to a directory or device of the node. */
+  /** Volumes that refer to a directory or device of the node, and are not copied. */
   readonly devices: readonly VolumeName[];
-  /** Those that were created beforehand, for a file server or with a plugin. */
+  /** Volumes that a user created beforehand on a file server or with a plugin, and that are not copied. */
   readonly remote: readonly VolumeName[];
   readonly left: readonly LeftData[];
 }
@@ -128,7 +131,7 @@ function isPerTask(mount: Mount): boolean {
   return mount.type === MountType.VOLUME && !mount.readOnly && isStored && !isLocalMount(mount);
 }
 
-/** Whether the task's node keeps the mount as an image volume, for any of its containers. */
+/** Whether the mount is a persistent image volume, which the replica's next task gets again, in any of the task's containers. */
 function isKept(task: Task, { target }: Mount): boolean {
   const containers = ["", ...(task.spec?.sidecars ?? []).map(({ name }) => name)];
   return containers.some((container) =>
@@ -138,7 +141,10 @@ function isKept(task: Task, { target }: Mount): boolean {
   );
 }
 
-/** The targets of the task's anonymous volumes that may have data. Only its node knows of those that the image declares. */
+/**
+ * The mount targets of the task's anonymous volumes that may have data. Those that the image declares are known only
+ * from the node's list.
+ */
 function anonymousTargets(task: Task, { listed }: NodeContents): readonly string[] {
   const own = [...listed.values()].filter(({ taskId }) => taskId === task.id);
   const declared = hasStarted(task)
@@ -165,7 +171,7 @@ function leftBy(member: Resident, contents: NodeContents): readonly LeftData[] {
   ];
 }
 
-/** The stack with which the replica keeps to one machine; empty if there is none. */
+/** The replica's stack, if all its services must run on one node (as in Compose mode); otherwise empty. */
 export function machineOf({ service }: Resident): string {
   return hasOneTask(service) ? machineGroupOf(service) : "";
 }

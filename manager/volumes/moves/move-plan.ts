@@ -50,7 +50,7 @@ export interface MovePlan {
   readonly team?: DataModules["team"];
 }
 
-/** The nodes of the service's replicas by slot, both for replicas with a task and for those with only data. */
+/** Two maps from slot to node ID: where the service's replicas run, and where their volumes are. */
 function placesOf(view: StoreView, service: Service): readonly Map<number, string>[] {
   const name = nameOf(service);
   const running = new Map<number, string>();
@@ -59,15 +59,16 @@ function placesOf(view: StoreView, service: Service): readonly Map<number, strin
     if (isLive(task) && task.nodeId !== "") running.set(task.slot, task.nodeId);
   for (const copy of view.volumeCopy.by("service", name))
     for (const claim of copy.isRemote || isOutdated(copy) ? [] : inUseBy(view, copy))
-      // A replica follows the volumes of its spec before those of its image.
+      // If a replica's volumes are on different nodes, those of its spec take precedence over those of its image.
       if (claim.service === name && !(isImageVolume(copy.name) && stopped.has(claim.slot)))
         stopped.set(claim.slot, copy.nodeId);
   return [running, stopped];
 }
 
 /**
- * The move that brings data of a replica together, if it waits because that is on several nodes. Unless the user asks
- * for a node, its directories stay, which cannot be copied, or else the volume that was used last.
+ * The move that reunites a replica's data, if the replica waits because its data is on several nodes. The target is the
+ * node that the user asked for, or else the one with its bind mounts, which cannot be copied, or else the one with its
+ * most recently used volume.
  */
 function reunionOf(
   view: StoreView,
@@ -102,7 +103,7 @@ export function findReplica(
   const [only, other] = new Set<number>(
     wanted.length > 0 ? wanted.toSorted((a, b) => a - b) : stopped.keys(),
   );
-  // Any replica stands for those that move together.
+  // Replicas that share data on one node move together, so the user need not name one.
   const isTogether =
     sharesData(service, volumeLookupOf(view)) &&
     new Set([...running.values(), ...stopped.values()]).size === 1;
@@ -274,7 +275,8 @@ export function bestMove(store: Store, move: Omit<MovePlan, "target">): MovePlan
     }
   const [first] = refusals;
   if (!first) throw failedPrecondition("the swarm has no other node");
-  // The first node may be excluded on purpose, and the next only by a fault that the user can repair.
+  // Show several refusals: the first node may be excluded on purpose, and the next only by a fault that the user can
+  // repair.
   const texts = new Set(refusals.map(({ message }) => message));
   throw new SwarmError(first.code, [...texts].slice(0, REFUSALS_SHOWN).join("\n"), {
     details: first.details,

@@ -18,7 +18,7 @@ import { mayMountImageVolume } from "../../../model/data/image-volumes.ts";
 /** How a node may treat the existing data of the target's volume. */
 export interface Replacement {
   readonly overwrite: boolean;
-  /** Whether that data is an earlier state of what is moved, and need not be kept. */
+  /** Whether the existing data is an earlier state of the moved data, and may be deleted. */
   readonly dropReplaced: boolean;
 }
 
@@ -59,7 +59,7 @@ export function tasksOnSource(view: StoreView, { group, source }: MovePlan): rea
   );
 }
 
-/** Throws if a task may have written to the source since the time when its only tasks, `known`, had all ended. */
+/** Throws if a task may have written to the source since `known` was read, at which time all its tasks had ended. */
 export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly Task[]): void {
   const ids = new Set(known.filter(hasEnded).map(({ id }) => id));
   const late = tasksOnSource(view, plan).find(({ id }) => !ids.has(id));
@@ -73,7 +73,7 @@ export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly
 /** Makes the target's copies the current ones, and notes that the replicas have left the volumes that were not copied. */
 export function handOverAll(tx: Transaction, plan: MovePlan, { nowMs, newId }: Moment): void {
   const { group } = plan;
-  // The claim of a task that is not recorded yet would be added to the old copy afterwards.
+  // Refuse while a task's use of the volume is unrecorded. Recording it later would make the old copy current again.
   const unnoted = tasksOnSource(tx.view, plan).find((task) => !isRecorded(task));
   if (unnoted)
     throw failedPrecondition(`${replicaName(unnoted)} has only just used the volume: try again`);

@@ -75,7 +75,10 @@ export function groupNow({ store }: DataModules, contents: NodeContents, name: s
   );
 }
 
-/** The target must have a volume that was created beforehand: otherwise the task would create an empty local one. */
+/**
+ * Throws unless the target has each volume that is on a file server or with a plugin. Otherwise the task would create
+ * an empty local one.
+ */
 function mustHaveRemote({ group, target }: MovePlan, there: NodeContents): void {
   const missing = group.remote.find((one) => there.listed.get(volumeKey(one))?.isLocal !== false);
   if (missing)
@@ -118,7 +121,10 @@ function plannedOf({ members, copied, left }: Group): PlannedMove {
   return { replicas, volumes: copied.map(({ name }) => name), leavesData: left.length > 0 };
 }
 
-/** What stays if the group cannot be moved: its volumes, or else its replicas. */
+/**
+ * What would stay behind because the group cannot be moved: its volumes, or its replicas if it has none. Empty if it
+ * can be moved.
+ */
 function blockedOf(modules: DataModules, group: Group, source: Node): readonly LeftData[] {
   try {
     mustBeMovable(modules, group);
@@ -140,7 +146,7 @@ function blockedOf(modules: DataModules, group: Group, source: Node): readonly L
   }
 }
 
-/** A volume that no replica on the node uses, if it may have data that exists nowhere else. */
+/** Reports a volume that no replica on the node uses, if it may have data that exists nowhere else. */
 function strayOf(view: StoreView, nodeId: string, found: NodeVolume): readonly LeftData[] {
   const { volume, isEmpty, isRemote, taskId } = found;
   if (!volume || isEmpty || isRemote || taskId !== "") return [];
@@ -171,7 +177,8 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
     const isUnused = (volume: VolumeName): boolean =>
       isImageVolume(volume.name) && listed.get(volumeKey(volume))?.isEmpty === true;
     const isNeeded = isTied || !group.copied.every(isUnused);
-    // A program may fill its empty image volume when it stops. Many never do, so such a volume refuses no drain.
+    // Move empty image volumes too where possible, since a program may fill one when it stops. Most never do, so they do
+    // not block a drain.
     const mayFill =
       group.copied.length > 0 &&
       group.members.some(
@@ -199,7 +206,7 @@ function plainDrainOf({ store: { view } }: DataModules, node: Node): MovesPlan {
       : "starts-empty";
     if (kind === "waits" && one.volumes.size === 0 && one.tasks.length > 0 && machineOf(one) !== "")
       return leftOf(one, "waits-for-machine", one.name);
-    // Its records also name the volumes that only a rollback would mount.
+    // Count only the volumes of the current spec. The records also include those that only a rollback would mount.
     const mounted = volumesOf(replicaOf(one.service, one.slot), node).map(volumeKey);
     const files = fileVolumeNamesOf(one.service);
     const hasImageData = (volume: VolumeName): boolean =>

@@ -74,7 +74,7 @@ class ReplicaMove {
     const modules = this.#modules;
     const client = this.#client;
     const { store, records, clock } = modules;
-    // 1. The lock keeps new tasks off the source. The first pass may have taken long, so the plan is made again.
+    // 1. Lock the source copies against new tasks. The live copy may have taken long, so plan the move again.
     for (const { from } of this.transfers) await records.lock(from, client.signal);
     await this.#untilJobsEnd();
     await records.refresh(this.#plan.target.id, client.signal);
@@ -82,7 +82,8 @@ class ReplicaMove {
     using taken = new LeaseSet();
     const tasks = heldTasks(plan.group);
     for (const task of tasks) taken.add(leaseReplica(modules, task));
-    // 2. The last pass is exact only while nothing writes. `check` fails the move if a task has come to the source since.
+    // 2. Stop the replicas, since the last pass is exact only while nothing writes. `check` fails the move if another task
+    // has used the source since.
     for (const task of tasks) await hold(modules, task, client);
     const known = tasksOnSource(store.view, plan);
     for (const transfer of this.transfers) await transfer.complete();
@@ -94,7 +95,8 @@ class ReplicaMove {
     client.report({ step: "switch", node: hostnameOf(plan.target) });
     // 3. The target gets the data while its record is INCOMING. The source is untouched, so a failure still loses nothing.
     for (const transfer of this.transfers) await this.#commit(transfer);
-    // 4. Replicas and records change sides in one write, so no leader sees one without the other.
+    // 4. Release the replicas on the target and switch the records in one transaction, so that no leader sees one without
+    // the other.
     await this.#write((tx) => {
       check(tx.view);
       releaseOn(tx, tasks, plan.target.id);
@@ -103,7 +105,10 @@ class ReplicaMove {
     return plan;
   }
 
-  /** Optional: a node fetches a missing image by itself, but later. */
+  /**
+   * Sends the images to the target ahead of the move. A failure is only a warning, since the node fetches a missing
+   * image itself.
+   */
   async #sendImages(images: ImageCopies): Promise<void> {
     const { group, source, target } = this.#plan;
     const byImage = new Map(
@@ -121,7 +126,10 @@ class ReplicaMove {
       }
   }
 
-  /** Jobs and the tasks of `swarm run` are not interrupted. The lock prevents new ones from starting. */
+  /**
+   * Waits for the jobs and `swarm run` tasks that use the volumes, since they cannot be restarted. The lock keeps new
+   * ones from starting.
+   */
   async #untilJobsEnd(): Promise<void> {
     const { store, clock } = this.#modules;
     const jobIn = (view: StoreView): string | undefined =>
@@ -139,7 +147,10 @@ class ReplicaMove {
     await untilStored(store, (view) => jobIn(view) === undefined || undefined, limit.signal);
   }
 
-  /** While the volumes were copied, tasks may have been replaced, and further replicas may have begun to use them. */
+  /**
+   * Plans the move again, and throws if the set of volumes has changed. During the copy, tasks may have been replaced,
+   * and more replicas may have mounted the volumes.
+   */
   #planAgain(): MovePlan {
     const { group: before, target } = this.#plan;
     const { store } = this.#modules;
@@ -181,7 +192,7 @@ class ReplicaMove {
   }
 }
 
-/** Each task gets a new anonymous volume. */
+/** Whether the data outlives its task. An anonymous volume does not. */
 function isLasting({ kind }: LeftData): boolean {
   return kind !== "anonymous";
 }
@@ -247,7 +258,7 @@ export async function moveReplica(
     for (const { name, tasks: own } of group.members)
       client.report({ step: own.length > 0 ? "moved" : "moved-stopped", subject: name, node });
   } finally {
-    // The locks end with these leases, and the replicas must not wait for an unreachable target.
+    // Unlock the sources before the cleanup, which may hang on an unreachable target while replicas wait to restart.
     sources[Symbol.dispose]();
     await cleanUp(move, target.id, modules);
   }

@@ -1,6 +1,7 @@
 /**
- * Outside Compose mode, a node of release 0.6.0 keeps no image volumes, but it lists the anonymous ones of its tasks. A replica with
- * files there waits for that node, where its task may still run, and where the files are handed on after the upgrade.
+ * Tracks the data in anonymous volumes on nodes of release 0.6.0. Outside Compose mode, such a node has no persistent
+ * image volumes, but it lists its tasks' anonymous volumes. A replica with files there waits for that node, which
+ * passes the files to the next task after its upgrade.
  */
 import { isDataTarget } from "../../../contract/bind-mount.ts";
 import { isAnonymousName } from "../../../contract/local-volume.ts";
@@ -23,7 +24,10 @@ function isOlder(view: StoreView, nodeId: string): boolean {
   return description ? !keepsImageVolumes(description) : false;
 }
 
-/** Whether only a list of the node's volumes can show that a running replica has files. Its digests leave such volumes out. */
+/**
+ * Whether the node runs 0.6.0 and has a task that may have files in anonymous volumes. Its heartbeat digests omit
+ * those, so it must be asked for a list.
+ */
 export function mayHaveAnonymousFiles(view: StoreView, nodeId: string): boolean {
   if (!isOlder(view, nodeId)) return false;
   return [...view.task.by("node", nodeId)].some(

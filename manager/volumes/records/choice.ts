@@ -43,7 +43,7 @@ import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts"
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { fileVolumeNames } from "../../../model/data/file-volumes.ts";
 
-/** A user's choice. See `ChooseVolumeWork`. */
+/** A user's choice of the current copy of a volume. See `ChooseVolumeWork`. */
 export interface Choice extends PlacedVolume {
   readonly replica: Replica | undefined;
   readonly empty: boolean;
@@ -58,7 +58,7 @@ export interface Outcome {
   /** The replicas that continue with the node's copies. */
   readonly replicas: readonly ChosenReplica[];
   readonly current: readonly VolumeCopy[];
-  /** The copies that the replicas leave or that were uncertain, in their new state. */
+  /** The copies that were not chosen, in their new state. */
   readonly others: readonly VolumeCopy[];
 }
 
@@ -96,13 +96,13 @@ class Chooser {
       replicas.set(replicaKey(replica), { service, slot: replica.slot });
       queue.push(...this.#turn(replica, service));
     }
-    // 2. Copies with data that no replica claims lose as well, or they would remain candidates for the next start.
+    // 2. Also reject the other copies that have data but no claim, or they would remain candidates for the next start.
     for (const { volume } of this.#current.values())
       for (const rival of this.#lookup.copies(volume)) {
         const isUnused = holdsData(rival) && !isNodeOwn(rival) && this.#live(rival).length === 0;
         if (isUnused && !this.#current.has(rival.id)) this.#others.set(rival.id, placeOf(rival));
       }
-    // 3. The losers are retired last, when all claims have moved. That changes only records: no data is deleted.
+    // 3. Supersede the rejected copies last, when all claims have moved. That changes only records: no data is deleted.
     const others = [...this.#others.values()].flatMap((place) => draft.get(place) ?? []);
     return {
       replicas: [...replicas.values()],
@@ -139,7 +139,7 @@ class Chooser {
     return next;
   }
 
-  /** The replicas that the user refers to. */
+  /** The replicas that the choice applies to directly: the named one, or else those that use or wait for the volume. */
   #seeds(chosen: VolumeCopy, rivals: readonly VolumeCopy[]): readonly Replica[] {
     const { replica } = this.#choice;
     if (replica) return [this.#mustMount(replica, chosen)];
@@ -170,7 +170,10 @@ class Chooser {
     return replicaOfTask(task);
   }
 
-  /** The task's volumes. One of its image counts only if it is the chosen one, has files, or was left on the chosen node. */
+  /**
+   * The sources of the task's volumes. An image's volume counts only if it is the chosen one, has files, or was left on
+   * the chosen node.
+   */
   #sourcesOf(task: Task): readonly string[] {
     const { nodeId, volume } = this.#choice;
     const { view } = this.#draft;
@@ -195,7 +198,10 @@ class Chooser {
     ];
   }
 
-  /** Gives the replica the node's copy of each of its volumes. Returns the sharers of the old copies that follow it. */
+  /**
+   * Switches the replica to the chosen node's copy of each of its volumes. Returns the replicas that shared its old
+   * copies and must switch too.
+   */
   #turn(replica: Replica, service: Service): readonly Replica[] {
     const draft = this.#draft;
     const { nodeId } = this.#choice;
@@ -210,7 +216,7 @@ class Chooser {
       const volume = volumeAt(source, task, nodeScopeOf(this.#lookup.node(nodeId)));
       this.#mustNotGoBack(replica, { nodeId, volume }, old);
       draft.put(usedBy(this.#take({ nodeId, volume }, old.some(holdsData)), replica));
-      // A replica that is named takes nobody along from a copy that it has never used.
+      // If the user named a replica, other replicas follow it only from copies that it has actually used.
       return (this.#choice.replica ? used : old).flatMap((copy) => {
         this.#others.set(copy.id, placeOf(copy));
         draft.put(unclaimed(copy, replica));
@@ -223,7 +229,7 @@ class Chooser {
     });
   }
 
-  /** The copies that the replica would start on, but has never used, as those of a renamed service. */
+  /** The copies that the replica would start on but has never claimed, such as those from before its service was renamed. */
   #inheritedBy(replica: Replica, service: Service): readonly VolumeCopy[] {
     return new Locator(service, this.#lookup)
       .volumesAt(replica.slot)
@@ -232,7 +238,10 @@ class Chooser {
       .flatMap((copy) => this.#draft.get(placeOf(copy)) ?? []);
   }
 
-  /** A user who chooses a current copy has not agreed to older data in another volume. */
+  /**
+   * Throws if the replica would get an outdated copy of another of its volumes. Choosing a current copy is no consent
+   * to that.
+   */
   #mustNotGoBack(replica: Replica, place: PlacedVolume, old: readonly VolumeCopy[]): void {
     const copy = this.#draft.get(place);
     const newer = old.find((one) => holdsData(one) && this.#lookup.node(one.nodeId));
@@ -246,7 +255,7 @@ class Chooser {
     );
   }
 
-  /** A replica that runs on the old copy stays there. */
+  /** Whether a replica that shares the old copy switches too. One that is running on the old copy stays there. */
   #follows(replica: Replica, old: VolumeCopy): boolean {
     const serviceId = this.#lookup.service(replica.service)?.id ?? "";
     const tasks = tasksInSlot(this.#draft.view, { serviceId, slot: replica.slot, nodeId: "" });

@@ -18,12 +18,15 @@ export interface Moment {
   readonly newId: () => string;
 }
 
-/** The records as they will be after a transaction, whose own view still shows the old state. */
+/**
+ * Collects changes to the records of volume copies. Reads include them, unlike a transaction's own view, which shows
+ * the old state.
+ */
 export class CopyDraft {
   readonly view: StoreView;
-  /** The machines that the draft has recognised by their volumes: the id of each one's node, by that of its earlier node. */
+  /** The machines that were recognized by their volumes as having rejoined: the new node ID, by the old one. */
   readonly rejoinedNodes = new Map<string, string>();
-  /** Null = removed. */
+  /** The changed records by ID; null = removed. */
   readonly #changed = new Map<string, VolumeCopy | null>();
 
   constructor(view: StoreView) {
@@ -38,7 +41,7 @@ export class CopyDraft {
     return this.#get(copyId(nodeId, volume));
   }
 
-  /** The copy with the changes so far; as it is given, if the draft has removed it. */
+  /** The record with the changes so far. Returns `copy` itself if the draft has removed it. */
   latest(copy: VolumeCopy): VolumeCopy {
     return this.get(placeOf(copy)) ?? copy;
   }

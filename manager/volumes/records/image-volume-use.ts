@@ -24,7 +24,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { copiesOf, tasksInSlot } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment } from "./copy-draft.ts";
 
-/** Whether the replica goes on elsewhere, as when the report comes from a node that was away. */
+/** Whether the replica continues on another node than this task's, as when a node that was unreachable reports late. */
 function isOvertaken(task: Task, view: StoreView): boolean {
   if (isStandIn(task)) return true;
   if (isWanted(task)) return false;
@@ -32,7 +32,10 @@ function isOvertaken(task: Task, view: StoreView): boolean {
   return newestOf([task, ...started])?.nodeId !== task.nodeId;
 }
 
-/** Invariant: a copy has at most one claim, since its name admits one replica. So a renamed service takes over the claims. */
+/**
+ * Records that the task has started on the image volume `name`. Invariant: such a copy has at most one claim, since its
+ * name includes the replica. So a renamed service replaces the old claim.
+ */
 function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }: Moment): void {
   const volume = { runtime: volumeRuntime(task.spec), name };
   const replica = replicaOfTask(task);
@@ -40,7 +43,8 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
     withClaims(copy, [{ ...replica, hasLeft }]);
   const known = draft.getOrMake({ nodeId: task.nodeId, volume }, newId);
   const owner = known.owner || (task.serviceAnnotations?.labels[STACK_LABEL] ?? replica.service);
-  // The status says whether it has files, and an empty one may be removed before its node lists it.
+  // Record the volume as present without waiting for the node's list, since an empty one may be removed before that. The
+  // task's status says whether it has files.
   const copy = { ...known, owner, isPresent: true, isEmpty: known.isEmpty || !known.isPresent };
   if (isOvertaken(task, draft.view)) {
     if (copy.claims.length === 0 && !isOutdated(copy)) draft.put(claimed(copy, true));
@@ -49,7 +53,7 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
   // The copies of a global service on other nodes belong to other replicas.
   const others = [...draft.copiesOf(volume), ...draft.claimedBy(replica)]
     .filter((one) => task.slot > 0 && one.name === name && one.id !== copy.id)
-    // A copy with that name may belong to another stack, whose name begins like this one's.
+    // Check the owner too: a copy of the same name may belong to another stack, whose name begins like this one's.
     .filter((one) => (one.owner === owner && one.claims.length > 0) || claimOf(one, replica));
   for (const other of others) draft.put(claimed(other, true));
   const wasGivenUp = isOutdated(copy) || copy.claims.some(({ hasLeft }) => hasLeft);
@@ -57,13 +61,16 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
   draft.put({ ...claimed(copy, false), hasGoneBack, lastUsedAtMs: nowMs });
 }
 
-/** The node may be off before it lists its volumes again, as when the task has saved its data at the machine's shutdown. */
+/**
+ * Records from the task's status whether an image volume has files. The node may never list it again, as when the task
+ * saved its data during the machine's shutdown.
+ */
 function noteContent(task: Task, name: string, isEmpty: boolean, draft: CopyDraft): void {
   const copy = draft.get({
     nodeId: task.nodeId,
     volume: { runtime: volumeRuntime(task.spec), name },
   });
-  // A later task may have filled it again.
+  // Only the latest task may declare the volume empty, since a later one may have filled it again.
   const isLast = lastStarted([task, ...tasksInSlot(draft.view, task)])?.id === task.id;
   if (!copy || (isEmpty && (!isLast || hasLostData(copy)))) return;
   draft.put({ ...copy, isEmpty });
@@ -103,7 +110,7 @@ export function runsWithout(
   return running.length > 0 && !running.some(mounts);
 }
 
-/** Whether to report an image volume that has no files: only if its replica has returned to older ones. */
+/** Whether the replica has gone back to an older copy of this image volume. Only then is an empty copy reported to users. */
 export function wasLeftForOlder(view: StoreView, copy: VolumeCopy): boolean {
   return copiesOf(view, copy).some(
     (one) => one.id !== copy.id && one.hasGoneBack && roleOf(one) === "in-use",

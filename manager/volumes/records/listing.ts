@@ -38,12 +38,12 @@ export function unlisted({ runtime, name, nodeId, isEmpty, isRemote }: VolumeCop
   });
 }
 
-/** Whether the record says more than that a task is about to create the volume. */
+/** Whether the volume exists or has existed, as opposed to a record of one that a task is about to create. */
 export function hasExisted(copy: VolumeCopy): boolean {
   return copy.isPresent || copy.lastUsedAtMs > 0 || hasLostData(copy) || !isCurrent(copy);
 }
 
-/** All copies of the volumes that have a trouble, or whose data a replica needs from a node that is down. */
+/** All copies of each volume that needs a user's attention (`VolumeTrouble`), or that a replica needs from a lost node. */
 export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
   const troubleOf = troublesIn(view);
   const isStranded = (copy: VolumeCopy): boolean =>

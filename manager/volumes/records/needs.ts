@@ -18,8 +18,8 @@ import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 const RETIRED_COPIES_MAX = 4;
 
 /**
- * The replicas that wait for the copy, but have never used it, as those of a renamed service. They wait because its node
- * is lost, or because their other data is on another node.
+ * The replicas that wait for the copy without a claim on it, such as those of a renamed service. They wait because its
+ * node is lost, or because their other data is on another node.
  */
 function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
   const isAway = isLost(view.node.get(copy.nodeId));
@@ -33,7 +33,7 @@ function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] 
       (task) =>
         task.nodeId === "" && isWanted(task) && (isAway || task.volumeWait === VolumeWait.SPLIT),
     );
-    // A recovery holds them, and the next leader has to find them too.
+    // Include slots with a hold: a recovery has stopped those, and they must still be found after a change of leader.
     return [...new Set([...unplaced, ...(isAway ? service.holds : [])].map(({ slot }) => slot))]
       .filter((slot) => locator.volumesAt(slot).some(isIt))
       .map((slot) => ({ service: nameOf(service), slot, hasLeft: false }));
@@ -45,7 +45,7 @@ export function neededBy(view: StoreView, copy: VolumeCopy): readonly VolumeClai
   return [...liveClaims(copy, volumeLookupOf(view)), ...newcomersTo(view, copy)];
 }
 
-/** The same without those that have left it. */
+/** Like {@link neededBy}, without the replicas that have left the copy. */
 export function inUseBy(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
   return neededBy(view, copy).filter(isActive);
 }
@@ -76,11 +76,11 @@ export function isRetired(view: StoreView, copy: VolumeCopy): boolean {
 }
 
 /**
- * Whether a retired copy's record is kept. If its machine joins again, only the record shows that the data was moved away,
- * and not left behind.
+ * Whether to keep the record of a superseded copy on a removed node. If that machine rejoins, only this record shows
+ * that its data was moved away, rather than left behind.
  */
 export function identifiesMachine(view: StoreView, copy: VolumeCopy): boolean {
-  // No disk could confirm the record of a restored state.
+  // An unconfirmed record is dropped, since a removed node can never confirm it.
   if (roleOf(copy) !== "superseded" || copy.instanceId === "" || awaitsComparison(copy))
     return false;
   const all = copiesOf(view, copy);

@@ -64,7 +64,8 @@ function stateByName({ name }: VolumeName): State {
 
 function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeCopy {
   const { isEmpty, isRemote, instanceId, labels } = listed;
-  // Backups of new data must not displace those of the deleted data.
+  // A deleted volume that has files again gets a new data ID, so that its backups do not displace those of the deleted
+  // data.
   const dataId = isDeleted(copy) && !isEmpty ? newId() : copy.dataId;
   const owner = copy.owner || (labels[STACK_LABEL] ?? "");
   const imagePath = (isImageVolume(copy.name) && labels[IMAGE_PATH_LABEL]) || copy.imagePath;
@@ -78,7 +79,7 @@ function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeC
     isRemote,
     instanceId,
   };
-  // Nothing was left behind in a copy that a task has never filled.
+  // Drop the claims of replicas that have left a remote copy or a never-used empty one, since no data was left behind.
   const hasNothing = isRemote || (isEmpty && copy.lastUsedAtMs === 0);
   return hasNothing ? withClaims(next, activeClaims(next)) : next;
 }
@@ -91,13 +92,14 @@ function predecessorsOf(copy: VolumeCopy, { view }: CopyDraft): readonly VolumeC
     .toSorted((a, b) => b.generation - a.generation);
 }
 
-/** The record of a volume that its node does not have; undefined if there is nothing to remember. */
+/** Updates the record of a volume that its node's list lacks. Returns undefined if the record can be dropped. */
 function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy | undefined {
   const claims = liveClaims(copy, volumeLookupOf(draft.view));
   if (claims.length === 0 || isOutdated(copy) || copy.isRemote) return undefined;
   // Many images declare a volume that they never fill.
   if (isImageVolume(copy.name) && copy.isEmpty && !hasLostData(copy)) return undefined;
-  // A user has chosen to go on without the changes to a file, so its node has no volume for it.
+  // The volume of a mounted file that has no content is not expected to exist: a user chose to continue without the
+  // changes.
   if (isFileVolume(copy.name) && !hasFiles(copy) && !hasLostData(copy)) return undefined;
   const hadData = copy.lastUsedAtMs > 0 || hasFiles(copy);
   const absent = { ...copy, isPresent: false, generation: 0 };
@@ -105,13 +107,14 @@ function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy 
   const hasGoneBack = copy.hasGoneBack || predecessorsOf(copy, draft).some(holdsData);
   if (hadData || hasLostData(copy))
     return { ...absent, hasGoneBack, lostAtMs: copy.lostAtMs || nowMs };
-  // A task is about to create it.
+  // The volume has never had data. Keep the record only if a task is about to create it.
   return claims.some(isActive) ? absent : undefined;
 }
 
 /**
- * The record with the generation on its disk. If that has fallen, the disk was put back to a snapshot. Its replicas then
- * return to a copy that they have used since the snapshot. Without one they stay, and the loss is a finding.
+ * Updates the record with the generation on the disk, a counter that rises with each start. If it has fallen, the disk
+ * was rolled back to a snapshot. The replicas then return to a newer superseded copy, if there is one. Otherwise they
+ * stay, and the loss is reported.
  */
 function withGeneration(
   copy: VolumeCopy,
@@ -120,15 +123,15 @@ function withGeneration(
   nowMs: number,
 ): VolumeCopy {
   const generation = highestOf(generations);
-  // A restored record keeps what it has known until it is confirmed.
+  // An unconfirmed record keeps its old generation, which the comparison with the disks needs.
   if (generation >= copy.generation) return awaitsComparison(copy) ? copy : { ...copy, generation };
-  // A fall is no return to a snapshot if the volume was created anew, and needs no action if no replica uses it.
+  // A lower generation is no rollback if the volume was recreated, and needs no action if no replica uses the copy.
   const isAnother = generation === 0 && instanceId !== copy.instanceId;
   if (isAnother || roleOf(copy) !== "in-use") return { ...copy, generation };
   let older = { ...copy, generation, instanceId, hasGoneBack: true };
   let [newer] = predecessorsOf(copy, draft);
   if (!newer || newer.generation <= generation) return { ...older, lostAtMs: nowMs };
-  // The two copies change places. An active claim makes the superseded one current again.
+  // Swap the two copies: an active claim makes the superseded one current again.
   for (const replica of activeClaims(copy)) {
     newer = usedBy(newer, replica);
     older = leftInDoubt(older, replica);
@@ -137,7 +140,7 @@ function withGeneration(
   return older;
 }
 
-/** The record of the same volume from before its machine has joined again. */
+/** The record of the same volume under its machine's previous node, from before the machine rejoined. */
 export function earlierSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | undefined {
   if (!view.node.get(copy.nodeId)) return undefined;
   return sameVolumesAs(copy, volumeLookupOf(view)).find(
@@ -153,8 +156,9 @@ function isSucceededBy(earlier: VolumeCopy, copy: VolumeCopy, { node }: StoreVie
 }
 
 /**
- * Takes over the volume's earlier record once that node is known to be gone. A node that is only silent may still write,
- * and the machine may be its clone with older data, so it then only learns that its copy is outdated.
+ * Merges the record from before the machine rejoined into `copy`, once the old node is known to be gone. An old node
+ * that is merely unreachable may still write, and the new machine may be its clone with older data. Then `copy` only
+ * inherits an outdated state.
  */
 export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
   const earlier = earlierSelf(copy, draft.view);
@@ -173,8 +177,9 @@ export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
 }
 
 /**
- * An unknown copy on which a replica has once run is not one that a user has put there for it. It may have returned with
- * a snapshot, or with a machine whose records were dropped, so it counts as left behind.
+ * Marks a newly found copy as left behind if its disk shows that a replica has run on it, and that replica now uses
+ * another copy. Such a copy came back with a snapshot or a rejoined machine, and must not be mistaken for one that a
+ * user has prepared.
  */
 export function leftByFormerUsers(
   copy: VolumeCopy,
@@ -182,9 +187,9 @@ export function leftByFormerUsers(
   { view }: CopyDraft,
 ): VolumeCopy {
   if (!isUntouched(copy) || copy.isEmpty) return copy;
-  // A machine may join again before its old node counts as down.
+  // The copy is known under the machine's old node, which may not count as down yet.
   if (sameVolumesAs(copy, volumeLookupOf(view)).length > 0) return copy;
-  // The start of a task that is there now may not have been recorded yet.
+  // Exclude replicas with a task on this node, whose start may simply be unrecorded so far.
   const open = [...view.task.by("node", copy.nodeId)].filter(
     (task) => task.volumeUse < VolumeUse.ENDED,
   );
@@ -195,7 +200,10 @@ export function leftByFormerUsers(
     .reduce(leftInDoubt, copy);
 }
 
-/** The record that belongs to the listed volume, which may not be the one that `copy` was made for. */
+/**
+ * Compares the volume's instance ID with the record's, to detect a rejoined machine or a recreated volume. Returns the
+ * updated record.
+ */
 function identified(
   copy: VolumeCopy,
   { instanceId }: NodeVolume,
@@ -204,12 +212,15 @@ function identified(
 ): VolumeCopy {
   if (instanceId === "" || instanceId === copy.instanceId) return copy;
   if (copy.instanceId === "") return rejoined({ ...copy, instanceId }, draft);
-  // It was deleted and created again since the last report.
+  // The instance ID differs, so the volume was deleted and created again since the last report.
   if (copy.isEmpty || isOutdated(copy)) return copy;
   return missing(copy, draft, moment.nowMs) ?? withClaims({ ...copy, dataId: moment.newId() }, []);
 }
 
-/** The record's team holds as long as the node has the same volume. Otherwise the labels decide. */
+/**
+ * Updates who may access the copy. The recorded team stays as long as it is the same volume instance; otherwise the
+ * labels decide.
+ */
 function withAccess(copy: VolumeCopy, listed: NodeVolume, { view }: CopyDraft): VolumeCopy {
   const { labels, instanceId, isLocal, isRemote, bindsDirectory } = listed;
   const isAnother =
@@ -235,7 +246,7 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
     if (!one.volume || isAnonymousName(one.volume.name)) continue;
     listed.add(copyId(nodeId, one.volume));
     const known = draft.getOrMake({ nodeId, volume: one.volume }, moment.newId);
-    // Invariant of both loops: a list never overrules a record that was written after the list was asked for.
+    // Invariant of both loops: a record that was written after the list was requested is never changed by that list.
     if (versionOf(known) > version) continue;
     const copy = withAccess(
       known.meta ? known : { ...known, state: stateByName(known) },
@@ -245,13 +256,14 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
     // Generation and identity are compared with the old record, so they come before `found` overwrites it.
     const dated = withGeneration(copy, one, draft, moment.nowMs);
     const next = { ...found(identified(dated, one, draft, moment), one, moment), hostname };
-    // While records are restored, the copy may be a newer one, which the comparison finds out.
+    // While the volume's records are unconfirmed, a new copy may be the newest one. The comparison with the disks decides
+    // that.
     const isUnknown = !known.meta && !copiesOf(draft.view, next).some(awaitsComparison);
     draft.put(isUnknown ? leftByFormerUsers(next, one.generations, draft) : next);
     if (draft.size >= RECORD_CHANGES_MAX) return false;
   }
-  // Then the records that the list lacks. That proves nothing if the runtime did not answer, or if an operation is
-  // working on the volume.
+  // Now the records of volumes that the list lacks. An absence proves nothing if the runtime did not answer, or if an
+  // operation is working on the volume.
   const { volumeCopy: table } = draft.view;
   const asked = runtimes.flatMap((runtime) => table.get(copyId(nodeId, { runtime, name })) ?? []);
   for (const copy of name === "" ? table.by("node", nodeId) : asked) {

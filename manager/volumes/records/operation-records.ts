@@ -1,4 +1,7 @@
-/** The record changes of volume operations. Each is part of the transaction that restarts the replicas. */
+/**
+ * How moves, restores, recoveries and removals change the records of volume copies. Each function writes to the
+ * caller's transaction.
+ */
 import { assert } from "../../../lib/assert.ts";
 import {
   hasFiles,
@@ -21,7 +24,7 @@ import type { Transaction } from "../../store/transaction.ts";
 import { CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { NO_TEAM } from "../../../model/data/volume-access.ts";
 
-/** A copy that an operation has just filled, and perhaps created again. */
+/** The fields of a copy that an operation has just filled. The volume may have been recreated, so its instance ID is reset. */
 const FILLED = {
   state: State.CURRENT,
   isPresent: true,
@@ -34,8 +37,8 @@ const FILLED = {
 } as const;
 
 /**
- * `current` was reverted to an earlier state, so its outdated copies may have newer data. They lose its id, because a
- * move deletes an outdated copy with the same id, and keeps any other.
+ * Call this when `current` was reverted to an earlier state, so that outdated copies may have newer data. It clears
+ * their data ID, because a move deletes an outdated copy that has the moved data's ID.
  */
 export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
   for (const copy of draft.copiesOf(current))
@@ -43,9 +46,9 @@ export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
 }
 
 /**
- * A move is about to fill `to`. That gets the moved data's id only if it has no other data, which a later attempt would
- * have to keep.
- * @param isEarlier whether it has an earlier state of the moved data
+ * Marks `to` as the target of a move. It gets the moved data's ID only if it has no unrelated data, which a retry of
+ * the move would then delete.
+ * @param isEarlier whether `to` has an earlier state of the moved data
  */
 export function noteIncoming(
   tx: Transaction,
@@ -69,14 +72,20 @@ export function noteLocked(tx: Transaction, placed: PlacedVolume, newId: () => s
   draft.write(tx);
 }
 
-/** A recovery is about to replace the volume. No replica may take it until the whole set is there. */
+/**
+ * Marks a volume that a recovery is about to replace as superseded, so that no replica starts on it until the whole
+ * backup set is restored.
+ */
 export function noteWithdrawn(tx: Transaction, placed: PlacedVolume, dataId: string): void {
   const draft = new CopyDraft(tx.view);
   draft.put({ ...superseded(draft.getOrMake(placed, () => dataId)), isLocked: true });
   draft.write(tx);
 }
 
-/** The recovered replicas give up the copies that they have started on meanwhile. Returns those that nobody claims any more. */
+/**
+ * Removes the recovered replicas' claims from the copies that they started on after the loss. Returns the copies left
+ * without a claim.
+ */
 export function noteGivenUp(
   tx: Transaction,
   copies: readonly VolumeCopy[],
@@ -93,8 +102,9 @@ export function noteGivenUp(
 }
 
 /**
- * The data of `from` has replaced that of `to`. The replicas of `from` continue there.
- * @param isLeftBehind whether `to` has an older version, so that `from` is not superseded
+ * Records that the data of `from` has replaced that of `to`, and that the replicas of `from` continue on `to`.
+ * @param isLeftBehind whether `to` got an older version from a backup, so that `from` is left behind instead of
+ * superseded
  */
 export function handOver(
   tx: Transaction,
@@ -107,7 +117,7 @@ export function handOver(
   const source = draft.get(from);
   assert(source, "the source of a handover has a record");
   const target = draft.getOrMake(to, () => source.dataId);
-  // Replicas that had left the source return to its data only if it was recovered for them, or replaces their data.
+  // A replica that had left the source uses the target only after a recovery, or if it already used the target.
   const taken = source.claims.map((claim) => ({
     ...claim,
     hasLeft: claim.hasLeft && !isLeftBehind && !isUsedBy(target, claim),
@@ -115,7 +125,7 @@ export function handOver(
   const kept = activeClaims(target).filter((claim) => !claimOf(source, claim));
   const claims = [...kept, ...taken];
   const { owner, dataId } = source;
-  // An empty team would let the labels of the target decide, and give the data to the team that it had before.
+  // Use NO_TEAM rather than "", which would let the target's old labels give the data to the target's previous team.
   const teamId = source.teamId || (target.teamId && NO_TEAM);
   draft.put(
     withClaims({ ...target, ...FILLED, owner, teamId, dataId, lastUsedAtMs: nowMs }, claims),
@@ -129,7 +139,7 @@ export function handOver(
   draft.write(tx);
 }
 
-/** The replica has moved without the data of `from`, which is on a device. It goes on with `to`. */
+/** Records that the replica has moved to `to` without the data of `from`, which could not be copied or recovered. */
 export function noteSwitched(
   draft: CopyDraft,
   { from, to }: { readonly from: PlacedVolume; readonly to: PlacedVolume },
@@ -143,7 +153,7 @@ export function noteSwitched(
   if (!isOutdated(fresh)) draft.put(usedBy(fresh, replica));
 }
 
-/** A backup was restored into the volume. Its replicas stay; a copy that was superseded is a candidate again. */
+/** Records that a backup was restored into the volume. Its claims stay, and a superseded copy becomes usable again. */
 export function noteRestored(
   tx: Transaction,
   placed: PlacedVolume,
@@ -159,7 +169,7 @@ export function noteRestored(
   draft.write(tx);
 }
 
-/** A restored volume that no replica claims, because its record was gone, is the data of the replica that was restored. */
+/** Gives the restored replica a claim on a restored volume that has none, because its record was gone. */
 export function noteRestoredFor(
   tx: Transaction,
   placed: PlacedVolume,
@@ -173,7 +183,7 @@ export function noteRestoredFor(
   draft.write(tx);
 }
 
-/** The volume was removed at a user's request. */
+/** Deletes the record of a volume that a user has removed. */
 export function forget(tx: Transaction, placed: PlacedVolume): void {
   const copy = tx.view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
   if (copy) tx.remove("volumeCopy", copy);

@@ -1,4 +1,7 @@
-/** A machine that was recognised by its volumes also has the directories that it had as an earlier node. */
+/**
+ * When a machine rejoins as a new node and is recognized by its volumes, moves the records of its bind mounts to the
+ * new node.
+ */
 import { askedPath, presentPaths, reportOn } from "../../../model/data/bind-sources.ts";
 import { directoriesBefore } from "../../../model/data/task-notes.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
@@ -12,10 +15,13 @@ import {
 import { recordDirectory } from "../../store/directory-record.ts";
 import type { Transaction } from "../../store/transaction.ts";
 
-/** Further replicas wait until a user chooses the node. */
+/** Limits the size of the transaction. Replicas beyond this wait until a user chooses the node. */
 const CHANGES_MAX = 250;
 
-/** The volumes may be on a disk that was moved to another machine, so a directory counts only if it has files. */
+/**
+ * A directory counts only if the node reports files in it, since only the disk with the volumes may have moved to this
+ * machine.
+ */
 function hasFilesIn(node: Node, path: string): boolean {
   return reportOn(node, askedPath(path))?.state === BindSourceState.FILLED;
 }
@@ -44,7 +50,7 @@ function passDirectories(tx: Transaction, earlierId: string, node: Node): void {
   for (const path of recorded.slice(0, CHANGES_MAX)) recordDirectory(tx, path, place);
 }
 
-/** Sends the replicas that wait for a directory of an earlier node to its machine. */
+/** Redirects the replicas that wait for a directory on a machine's old node to its new node. */
 export function noteRejoinedDirectories(
   tx: Transaction,
   rejoinedNodes: ReadonlyMap<string, string>,

@@ -50,7 +50,7 @@ function mayBeLastCopy(view: StoreView, copy: VolumeCopy): boolean {
   );
 }
 
-/** The existing services that mount the volume, or the one whose data it holds. */
+/** The existing services that mount the volume, or its original if it is an incoming or replaced volume. */
 function servicesMounting(view: StoreView, volume: VolumeName): readonly string[] {
   return volumeLookupOf(view).mounting(originalOf(volume)).map(nameOf);
 }
@@ -61,7 +61,7 @@ function mayBeNeeded(
   { volume, record, isEmpty, isRemote }: ListedVolume,
 ): boolean {
   if (record) return mayBeLastCopy(view, record);
-  // Some manager cannot store records yet, so any copy may be the current one.
+  // Without a record, as while some manager cannot store them, any named local volume with files may be the current copy.
   return !isAnonymousName(volume.name) && !isEmpty && !isRemote;
 }
 

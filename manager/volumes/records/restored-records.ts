@@ -1,4 +1,8 @@
-/** If the swarm's state may have gone back in time, the disks overrule its records of volumes. Until then they are `restored` or `unconfirmed`. */
+/**
+ * Corrects the records of volumes from the nodes' disks when the swarm's state may be outdated: after its restore, or a
+ * restart of all managers. Beside each volume, "notes" give the store version (generation) at which each replica last
+ * started there.
+ */
 import {
   awaitsComparison,
   holdsData,
@@ -47,24 +51,27 @@ function* openOn(view: StoreView, nodeId: string): Iterable<readonly VolumeCopy[
 }
 
 /**
- * Collects the nodes' lists of volumes, and corrects the records by the starts that the state does not know. It keeps them
+ * Collects the nodes' volume lists, and applies the task starts that the disks show and the state lacks. The lists are
  * only in memory: a new leader asks again, as long as any record is unconfirmed.
  */
 export class RestoredRecords {
   readonly #listed = new Set<string>();
   /** The listed nodes that have nothing left to confirm, so that their heartbeats cost nothing. */
   readonly #confirmed = new Set<string>();
-  /** The notes beside each copy. */
+  /** The notes on the disks, by copy ID. */
   readonly #seen = new Map<string, NodeVolume["generations"]>();
-  /** For each node, the replicas that have data there. Only these may have a newer copy, which includes their empty volumes. */
+  /**
+   * For each node, the replicas that have started on a volume with files there. Only they can have newer data on that
+   * node, and then their empty volumes count too.
+   */
   readonly #writers = new Map<string, ReadonlySet<string>>();
   readonly #failedLists = new Map<string, number>();
-  /** The node that was awaited last, so that the others' heartbeats need no search while it is. */
+  /** The last node found whose list is missing. While it still is, other nodes' heartbeats skip the search. */
   #awaitedId = "";
-  /** Undefined until the records have been looked at. */
+  /** Whether any record is unconfirmed; undefined until that is computed. */
   #isOpen: boolean | undefined;
 
-  /** Records were marked as restored, or have passed to another node. */
+  /** Resets the cached results. Call it when records were marked as unconfirmed, or have passed to another node. */
   reopen(): void {
     this.#isOpen = undefined;
     this.#confirmed.clear();
@@ -75,7 +82,7 @@ export class RestoredRecords {
     return this.#hasUnconfirmed(view) && !this.#listed.has(nodeId);
   }
 
-  /** Takes a node's whole list, once the records include it. */
+  /** Stores a node's full volume list. The caller has applied it to the records already. */
   take(view: StoreView, nodeId: string, volumes: readonly NodeVolume[]): void {
     if (!this.#hasUnconfirmed(view)) return;
     this.#listed.add(nodeId);
@@ -93,7 +100,7 @@ export class RestoredRecords {
   /** Whether the node has records that can be confirmed now, because every node is listed, or cannot be asked. */
   isDue(view: StoreView, nodeId: string): boolean {
     if (!this.#listed.has(nodeId) || this.#confirmed.has(nodeId)) return false;
-    // After a restore, any node may have newer data. Under the policy `wait`, being down does not excuse it.
+    // After a restore, any node may have newer data. Under the policy `wait`, even nodes that are down must answer first.
     const [cluster] = view.cluster.all();
     const waits = (copy: VolumeCopy): boolean => {
       const services = mayBeNeededBy(view, copy);
@@ -136,8 +143,9 @@ export class RestoredRecords {
       // 2. Only copies whose node has sent its list are confirmed. The others stay open until theirs does.
       for (const copy of listed) {
         const generation = Math.max(copy.generation, highestOf(this.#notesOf(copy)));
-        // A disk may have no notes, and a note may be of a service that this state does not have.
-        // Nothing starts on a superseded copy, so any start that its record lacks is from another course of events.
+        // Protect a superseded copy that may be newer than its record. Step 1 misses one whose disk has no notes, or whose
+        // notes are of a service that this state lacks. No task starts on a superseded copy, so any unrecorded start
+        // happened in the lost history.
         const known = copy.generation > 0 && awaitsComparison(copy) ? copy.generation : version;
         const mayBeNewer = generation === 0 ? copy.hasGoneBack : generation > known;
         if (mayBeNewer) protect(draft.latest(copy), all, draft);
@@ -160,8 +168,9 @@ export class RestoredRecords {
   }
 
   /**
-   * The replica's latest start on the copy that the state has for it; Infinity if that disk does not tell. Another copy is
-   * newer if it has a later one, even below the state's version: after a machine's snapshot, versions are used again.
+   * The generation of the replica's latest start on its recorded copy; Infinity if that disk has no note. A later start
+   * elsewhere is newer even if it is below the state's version, since versions repeat after managers are rolled back to
+   * a snapshot.
    */
   #lastKnownStart(key: string, all: readonly VolumeCopy[]): number {
     const own = all.find((copy) => activeClaims(copy).map(replicaKey).includes(key));
@@ -169,14 +178,17 @@ export class RestoredRecords {
     return noted ? Math.max(noted, own.generation) : Infinity;
   }
 
-  /** The generation of a start that the state of `version` does not know; otherwise 0. */
+  /** The generation of the replica's start on the copy, if the state at `version` does not include that start; otherwise 0. */
   #unknownStart(copy: VolumeCopy, key: string, version: number): number {
     const generation = this.#notesOf(copy)[key] ?? 0;
     const isNew = generation > knownUpTo(copy, version);
     return isNew && this.#writers.get(copy.nodeId)?.has(key) && !copy.isRemote ? generation : 0;
   }
 
-  /** Gives the replica `key` the copy that it has started on last. Others that it has `used` since the backup, newest first, are left behind. */
+  /**
+   * Assigns the replica `key` the copy on which it started last, and marks the others as left behind.
+   * @param used the copies on which it has started since the state was saved, the newest first
+   */
   #follow(
     key: string,
     used: readonly VolumeCopy[],
@@ -188,7 +200,8 @@ export class RestoredRecords {
     const [newest] = used;
     if (!newest || !volumeLookupOf(draft.view).service(replica.service)) return;
     const own = all.find((copy) => isUsedBy(copy, replica));
-    // It goes on with its own copy if that was confirmed before the other node returned, or if it has never stopped there.
+    // The replica stays on its recorded copy if that was confirmed before the newer copy's node returned, or if it still
+    // runs there.
     const goesOn =
       own && !isDeleted(own) && (!awaitsComparison(own) || runsOn(own, replica, draft.view));
     const chosen = goesOn ? own : newest;
@@ -198,7 +211,7 @@ export class RestoredRecords {
   }
 }
 
-/** The highest generation that the state of `version` knows. It is ahead of the versions if the state has gone back before. */
+/** The highest generation that the state at `version` includes. That exceeds `version` if the state was rolled back before. */
 function knownUpTo(copy: VolumeCopy, version: number): number {
   return Math.max(version, awaitsComparison(copy) ? copy.generation : 0);
 }
@@ -208,7 +221,7 @@ function protect(copy: VolumeCopy, all: readonly VolumeCopy[], draft: CopyDraft)
   if (roleOf(copy) !== "superseded" || !holdsData(copy)) return;
   const related = all.filter(({ dataId }) => copy.dataId === "" || dataId === copy.dataId);
   const replicas = related.flatMap(activeClaims);
-  // Without a claim it is one more current copy, which no plain prune removes either.
+  // If no replica can claim it, make it an unclaimed current copy, which a plain prune does not remove either.
   const kept: VolumeCopy = replicas.length > 0 ? copy : { ...copy, state: State.CURRENT };
   draft.put(replicas.reduce(leftInDoubt, kept));
 }

@@ -65,7 +65,7 @@ class MountUse {
     else if (stateOf(task) !== TaskState.ORPHANED) this.#noteUnused();
   }
 
-  /** The task's node has reported that the file of this volume was changed, by this task or by another one there. */
+  /** Records that the mounted file which this volume stores was changed, by this task or another one on its node. */
   noteChangedFile(): void {
     const copy = this.#copy();
     // The service may have gone to another team since the task was created.
@@ -73,7 +73,7 @@ class MountUse {
     const teamId = copy.teamId || (service?.volumeAccess?.teamId ?? "");
     const dataId = isDeleted(copy) ? this.#moment.newId() : copy.dataId;
     const filled = { ...copy, teamId, dataId, isPresent: true, isEmpty: false };
-    // A service without a claim starts on the only copy.
+    // A one-off task makes no claim. The service's replica still finds the volume, as its only copy.
     if (this.#isOneOff) return this.#draft.put(filled);
     // The first change may come as the task stops, when its successor already runs on another node.
     if (isStandIn(this.#task) || this.#isOvertaken()) return this.#noteSide(filled);
@@ -138,11 +138,12 @@ class MountUse {
     const used = others.filter((other) => isUsedBy(other, replica));
     const copy = this.#copy();
     const isOvertaken = this.#isOvertaken();
-    // The task predates the records. Its data may have been moved or left behind, so the copy gets no claim.
+    // This old task was never recorded, and a later one has started elsewhere. Its data may have been moved since, so make
+    // no claim.
     if (isOvertaken && this.#task.volumeUse === VolumeUse.NONE) return;
-    // A start that is seen late, or is in doubt, must not take the replica away from the copy that it uses now.
+    // A start that is reported late, or may not have happened, must not take the replica away from its current copy.
     if (isOvertaken || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
-    // Invariant: a replica has one active claim for each mount. So it leaves the others in the write that claims this copy.
+    // Invariant: a replica has one active claim for each mount. So it leaves its other copies in the same transaction.
     for (const other of used) draft.put(leftBy(other, replica));
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
     // The runtime has created a deleted volume again.
@@ -161,7 +162,7 @@ class MountUse {
     draft.put({ ...claimed, ...fresh, startedReplicas, lastUsedAtMs: nowMs });
   }
 
-  /** The recorded start has failed, so the replica's data is still where it was. */
+  /** Reverts a recorded start after the task turned out never to have run. The replica's data is still on its previous node. */
   #undoStart(): void {
     const draft = this.#draft;
     const task = this.#task;
@@ -187,7 +188,10 @@ class MountUse {
     return newestOf([task, ...started])?.id !== task.id;
   }
 
-  /** Whether the task was given up before it took over, or was stopped before it was seen to start. */
+  /**
+   * Whether the task may not count as a start: it is a provisional replacement that never took over, or was stopped
+   * before it was seen to start.
+   */
   get #isDoubtful(): boolean {
     const task = this.#task;
     const wasPrepared = task.volumeUse === VolumeUse.ASSIGNED && stateOf(task) > TaskState.RUNNING;
@@ -205,14 +209,14 @@ class MountUse {
     return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;
   }
 
-  /** The task may have written to its copy, but the replica continues with another one. */
+  /** Marks the copy as left behind: the task may have written to it, but the replica continues with another copy. */
   #noteSide(copy: VolumeCopy): void {
     const isKnown = copy.meta !== null || this.#draft.view.node.get(copy.nodeId) !== undefined;
     if (isKnown && !isOutdated(copy) && !claimOf(copy, this.#replica))
       this.#draft.put(leftBy(copy, this.#replica));
   }
 
-  /** The replica's first task was meant for data on another node, and has started without it. */
+  /** Records the copy on the previous node as left behind, when a replica without claims starts away from its data. */
   #noteLeft(): void {
     const left = leftVolumesOf(this.#task);
     if (!left) return;

@@ -33,25 +33,29 @@ function isAwaited(view: StoreView, copy: VolumeCopy): boolean {
 }
 
 /**
- * The copies of one volume that may each be the current one: those that a task waits for, or those that no replica is
- * known to have used, beside the only one in use. Several copies in use are independent data.
+ * The copies of one volume among which the current one is unclear: all if a task waits for that decision, or else the
+ * unclaimed ones together with the one in use. If several are in use, they are independent data, and nothing is
+ * unclear.
  */
 function unclearAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
   const [first] = filled;
   if (!first || filled.length < 2 || filled.some(isNodeOwn)) return [];
   if (isAwaited(view, first)) return filled;
   if (filled.some((copy) => isDisposableCopy(copy, volumeLookupOf(view)))) return [];
-  // A left-behind copy is not forgotten with its service while another service mounts the volume.
+  // A copy whose service was removed counts as unclaimed, since another service may mount the volume.
   const unclaimed = filled
     .filter((copy) => roleOf(copy) !== "in-use" && neededBy(view, copy).length === 0)
-    // A machine that has joined again has the same copy, and the doctor asks to remove its old node.
+    // Skip the duplicate record of a rejoined machine: `swarm doctor` already asks to remove its old node.
     .filter((copy) => !earlierSelf(copy, view));
   const [used, other] = filled.filter((copy) => roleOf(copy) === "in-use");
   if (unclaimed.length === 0 || other || mayBeNeededBy(view, first).length === 0) return [];
   return used ? [used, ...unclaimed] : unclaimed;
 }
 
-/** The copies of one volume, if replicas that should share one use several. That of one that was scaled away counts if it has files. */
+/**
+ * The copies of one volume, if replicas that should share one copy use several. A scaled-away replica's copy counts
+ * only if it has files.
+ */
 function dividedAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
   const [first] = filled;
   if (!first || filled.length < 2) return [];
@@ -69,8 +73,8 @@ function dividedAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly 
 }
 
 /**
- * The copies of a changed file, if the tasks of its stack see different versions of it, which in Compose they would not. A service
- * that is set to spread, or that may start without its data, is meant to.
+ * The copies of a changed mounted file, if the tasks of its stack see different versions of it, which cannot happen in
+ * Compose. Services that are set to spread, or may start without their data, are ignored.
  */
 function unsharedAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
   const [first] = filled;
@@ -96,7 +100,7 @@ function unsharedAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly
   return versions.includes("") || new Set(versions).size > 1 ? filled : [];
 }
 
-/** The troubles that the copies of one volume have with each other. */
+/** The conflicts among the copies of one volume, by copy. */
 function troublesAmong(
   view: StoreView,
   volume: VolumeCopy,
@@ -122,7 +126,7 @@ function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   if (claims.length === 0) return VolumeTrouble.NONE;
   if (hasLostData(copy)) return VolumeTrouble.DELETED;
   if (claims.some(hasLeft)) return VolumeTrouble.LEFT;
-  // A copy that only global services use has a record after its node's removal only if they have backups.
+  // This includes a global service's copy, whose record outlives its node only if the service has backups.
   return isRemoved ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
 }
 

@@ -7,10 +7,13 @@ import type { StoreView } from "../../store/tables.ts";
 import type { DataModules } from "../modules.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
 
-/** After an ordinary start of the managers, the nodes have listed their volumes by then. */
+/** Long enough for the nodes to list their volumes after a normal restart of the managers. */
 const WAIT_MS = 30_000;
 
-/** Waits until the disks have confirmed where the service's data is. A move or a backup of an older copy would make that the latest. */
+/**
+ * Waits until the nodes have confirmed the records of the service's volumes, which are in doubt after a restart or
+ * restore of the managers. Moving or backing up an older copy would make it look like the latest.
+ */
 export async function untilConfirmed(
   { spec }: Service,
   { store, clock }: Pick<DataModules, "store" | "clock">,

@@ -1,3 +1,7 @@
+/**
+ * The controller that maintains `VolumeCopy` records, one for each local volume on each node. A record is "unconfirmed"
+ * while it may be older than the disk.
+ */
 import { deadline } from "../../../lib/deadline.ts";
 import { isSwarmError, messageOf, onCode } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
@@ -69,7 +73,7 @@ export class VolumeRecords implements Controller {
   }
 
   init(_view: StoreView): void {
-    // After a restart of the loop, changes have been missed.
+    // Scan everything again, since changes were missed if the loop has restarted.
     this.#hasScanned = false;
     this.#hasRemovals = true;
   }
@@ -91,7 +95,8 @@ export class VolumeRecords implements Controller {
       const noted = await this.#write((tx) => this.#noteTasks(tx), signal);
       for (const task of noted ?? []) {
         if (this.#tasks.get(task.id) === task) this.#tasks.delete(task.id);
-        // A status may have shown files that were gone again before the node made its next digest.
+        // Compare the node's digest again: a task's status may have reported files that were deleted before the next
+        // digest.
         if (hasImageVolumes(task)) this.#agreed.delete(task.nodeId);
       }
     }
@@ -128,7 +133,7 @@ export class VolumeRecords implements Controller {
         );
     } catch (error) {
       if (signal.aborted) return;
-      // A leader with a full disk must still lead.
+      // Do not fail: a leader with a full disk must still be able to lead.
       if (!isSwarmError(error)) throw error;
       log.warn({ reason: error.message }, "the records of volumes are trusted without a check");
     }
@@ -140,13 +145,14 @@ export class VolumeRecords implements Controller {
     if (this.#listing.has(nodeId)) return;
     const { store, log, faults } = this.#modules;
     const digest = volumes + generations;
-    // A record that can be confirmed now is compared with a new list, since the last node may just have gone down.
+    // Records are confirmed only with a fresh list, so ask again when that becomes possible, as when the last awaited node
+    // goes down.
     const mustList =
       this.#restored.awaits(store.view, nodeId) ||
       this.#restored.isDue(store.view, nodeId) ||
       this.#takeAnonymousTurn(nodeId);
     if (this.#agreed.get(nodeId) === digest && !mustList) return;
-    // Replicas wait for that list, and a node's first heartbeat has no digest yet.
+    // Ask even without a digest, which a node's first heartbeat lacks, because replicas are waiting for the list.
     const isUrgent = mustList && canListVolumes(store.view.node.get(nodeId));
     if ((digest === "" && !isUrgent) || this.#listing.size >= LISTED_AT_ONCE) return;
     if (!mustList && this.#digestOf(nodeId) === digest)
@@ -156,7 +162,8 @@ export class VolumeRecords implements Controller {
     this.refresh(nodeId, this.#life)
       .then(() => {
         faults?.passed(work);
-        // A restored record keeps its old generation, so it cannot match yet.
+        // An unconfirmed record keeps its old generation and cannot match the digest. Accept the digest, to avoid listing
+        // at every heartbeat.
         const isOpen = [...store.view.volumeCopy.by("node", nodeId)].some(awaitsComparison);
         if (digest === "" || isOpen) this.#agreed.set(nodeId, digest);
       })
@@ -214,7 +221,7 @@ export class VolumeRecords implements Controller {
     if (name !== "" || isOvertaken) return;
     this.#restored.take(store.view, nodeId, volumes);
     if (!this.#restored.isDue(store.view, nodeId)) return;
-    // What is left over is confirmed after the node's next heartbeat.
+    // Records that do not fit into this transaction are confirmed after the node's next heartbeat.
     await this.#write((tx) => {
       const draft = new CopyDraft(tx.view);
       this.#restored.confirm(nodeId, draft);
@@ -274,7 +281,7 @@ export class VolumeRecords implements Controller {
       const marked = this.isolation.attempt(seen.id, () =>
         noteUse(stored ?? seen, draft, this.#moment()),
       );
-      // The draft may have a part of its changes, so the others are noted in a new one.
+      // The failed task may have left partial changes in the draft. Discard it; the next round records the other tasks.
       if (!marked) return [];
       if (stored) marks.push(marked);
       noted.push(seen);
@@ -285,9 +292,9 @@ export class VolumeRecords implements Controller {
   }
 
   /**
-   * Drops the records of deleted copies that no service needs, and those on removed nodes. Records claimed by a replica
-   * that could run elsewhere or has backups are kept, for a recreated service and for recovery from backups, or pass to their machine if
-   * it has joined again. So do those of superseded copies: see {@link identifiesMachine}.
+   * Drops the records of deleted copies that no service needs, and of copies on removed nodes. Of the latter, it keeps
+   * those that a recreated service or a recovery may need, and some superseded ones ({@link identifiesMachine}). If the
+   * machine has rejoined, its records pass to the new node. Returns false if more remain to be done.
    */
   #dropUnneeded(tx: Transaction): boolean {
     const draft = new CopyDraft(tx.view);
@@ -320,7 +327,7 @@ export class VolumeRecords implements Controller {
     const copies = [...view.volumeCopy.by("node", nodeId)].filter(({ runtime }) =>
       runtimes.includes(runtime),
     );
-    // A copy that a task has used must be there.
+    // A copy that a task has used is expected to exist, even if no list has shown it yet.
     const expected = copies.filter(
       (copy) => copy.isPresent || (copy.lastUsedAtMs > 0 && copy.lostAtMs === 0),
     );
