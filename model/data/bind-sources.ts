@@ -16,7 +16,7 @@ import { taskMounts } from "../workload.ts";
 /** Nodes report on at most this many paths, those of the oldest services. Further ones do not affect placement. */
 const BIND_SOURCES_MAX = 1_000;
 
-/** The path that nodes are asked about. For a template, that is the directory before its first action. */
+/** The path that nodes report on for a bind source. For a template, that is the directory before its first `{{`. */
 export function askedPath(source: string): string {
   const action = source.indexOf("{{");
   return action < 0 ? source : source.slice(0, source.lastIndexOf("/", action) + 1);
@@ -26,7 +26,7 @@ function pathsOf(mounts: readonly Mount[]): readonly string[] {
   return [...new Set(mounts.map((mount) => askedPath(hostPathOf(mount))))].filter(Boolean);
 }
 
-/** The paths that nodes report on for the service. The tasks of a global service have their nodes whatever these report. */
+/** The paths that nodes report on for the service. A global service needs none, since its tasks run on every node regardless. */
 export function bindSourcesOf({ spec }: Service): readonly string[] {
   const isPlaced = spec?.mode === "replicated" || spec?.mode === "replicatedJob";
   return isPlaced ? pathsOf(taskMounts(spec.task)) : [];
@@ -38,7 +38,7 @@ export function parentsOf(path: string): readonly string[] {
   return names.slice(1).map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
 }
 
-/** What a task writes to: its volumes and paths, and with a final slash the directories that contain those. */
+/** Index keys for what a task writes to: its volumes and paths, and their parent directories with a trailing slash. */
 export function writtenKeys(spec: TaskSpec | null): readonly string[] {
   const { written, writtenPaths } = storageOf(spec);
   if (writtenPaths.length === 0) return written;
@@ -46,7 +46,10 @@ export function writtenKeys(spec: TaskSpec | null): readonly string[] {
   return [...new Set([...written, ...writtenPaths, ...above])];
 }
 
-/** The {@link writtenKeys} of tasks that write to the same data as one with `spec`, to a part of it, or to more. */
+/**
+ * The {@link writtenKeys} that other tasks have if their writes overlap those of `spec`: the same path, a path below
+ * it, or one above it.
+ */
 export function overlappingKeys(spec: TaskSpec | null): readonly string[] {
   const { written, writtenPaths } = storageOf(spec);
   if (writtenPaths.length === 0) return written;
@@ -72,7 +75,7 @@ export function reportOn(node: Node | undefined, path: string): BindSource | und
   return byPath.get(path);
 }
 
-/** Whether the node is going to report on one of the paths. One without a report of binds never does. */
+/** Whether the node's report on one of the paths is still outstanding. A node without `description.binds` never reports. */
 export function owesReport(node: Node, paths: readonly string[]): boolean {
   return Boolean(node.description?.binds) && paths.some((path) => !reportOn(node, path));
 }
@@ -85,7 +88,10 @@ export function presentPaths({ description }: Node): readonly string[] {
 /** What is known about a path on all nodes. */
 export type PathLookup = Pick<VolumeLookup, "nodesWith" | "directory">;
 
-/** The path as a share, if some node has it on a network file system. After a power cut, only its record may say so. */
+/**
+ * A report for the path if it is a network share: by any node's report, or by its record, since after a power cut no
+ * node may have mounted it.
+ */
 function onNetwork(path: string, { nodesWith, directory }: PathLookup): BindSource | undefined {
   const share = { path, state: BindSourceState.FILLED, isNetwork: true };
   if (directory(path)?.isShared) return share;
@@ -93,7 +99,10 @@ function onNetwork(path: string, { nodesWith, directory }: PathLookup): BindSour
   return undefined;
 }
 
-/** Whether what the node has at the path cannot be a share's data. A file server has that on its own disk. */
+/**
+ * Whether the node lacks the share's data at the path: it has not reported, or has an empty directory or an unmounted
+ * mount point. A file server has the data on its own disk, and does not count.
+ */
 function isBare(node: Node | undefined, path: string, { directory }: PathLookup): boolean {
   const report = reportOn(node, path);
   if (!node || !report) return true;
@@ -105,7 +114,8 @@ function isBare(node: Node | undefined, path: string, { directory }: PathLookup)
 export function storageAt(task: Task, lookup: VolumeLookup, spec = task.spec): Storage {
   const node = lookup.node(task.nodeId);
   const site: Site = {
-    // A node may have been removed or restarted, or have lost its mount. The others then tell whether the path is shared.
+    // A node may have been removed or restarted, or have lost its mount. Then other nodes' reports tell whether the path
+    // is shared.
     bindSource: (source) => {
       const path = askedPath(source);
       return (isBare(node, path, lookup) && onNetwork(path, lookup)) || reportOn(node, path);
@@ -126,8 +136,8 @@ export interface MissingSource {
 
 /**
  * The bind sources that `node` lacks for a task, although another node has them. A path that no node has is left to the
- * runtime, which creates it or rejects the task as Docker does. So is a node without a report of binds.
- * @param paths its `nodesWith` gives only candidates for the task
+ * runtime, which creates it or rejects the task as Docker does. A node that does not report on binds lacks nothing.
+ * @param paths its `nodesWith` must return only nodes that could run the task
  */
 export function missingSources(
   spec: TaskSpec | null | undefined,
@@ -139,7 +149,7 @@ export function missingSources(
   const needed = pathsOf(mounts.filter(({ bind }) => !bind?.createMountpoint));
   return pathsOf(mounts).flatMap((path) => {
     const report = reportOn(node, path);
-    // In place of a share, that is a mount point whose mount has failed. A database would start without its data there.
+    // The path is a share elsewhere, so its mount has failed on this node. A database would start here without its data.
     if (isBare(node, path, paths) && onNetwork(path, paths)) return { path, isUnmounted: true };
     const isMissing = (report?.state ?? BindSourceState.MISSING) === BindSourceState.MISSING;
     const [other] = isMissing && needed.includes(path) ? paths.nodesWith(path) : [];

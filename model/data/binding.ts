@@ -1,4 +1,4 @@
-/** What starts where: whether a replica's next task must run on the node with its data, may run elsewhere, or has to wait. */
+/** Decides whether a replica's next task is bound to the node with its data, may run elsewhere, or has to wait. Pure. */
 import {
   VolumeWait,
   type LeftVolumes,
@@ -35,14 +35,14 @@ export interface BindingContext extends PlacementContext {
 /** The next task of a slot. */
 export interface Successor {
   readonly slot: number;
-  /** Whether it has given up waiting for room on the node with its data. */
+  /** Whether the task has given up waiting for room on the node with its data. */
   readonly mayLeave: boolean;
   readonly isRestart: boolean;
 }
 
 /** The fields of a new task that concern its slot's data. */
 export interface BoundTask extends Pick<Task, "volumeNodeId" | "volumeWait"> {
-  /** For its origin. */
+  /** The fields for the task's `origin`. */
   readonly notes: Pick<TaskOrigin, "leftVolumes" | "writtenNodes">;
 }
 
@@ -58,7 +58,7 @@ export const NO_NOTES: BoundTask["notes"] = { leftVolumes: null, writtenNodes: [
 
 const UNBOUND: Binding = { volumeNodeId: "", volumeWait: VolumeWait.NONE, left: null };
 
-/** @param volumeNodeId empty = any node, for a task that only notes what it has `left` */
+/** @param volumeNodeId empty = any node; the binding then only records `left`, the node whose data the task may start without */
 function boundTo(volumeNodeId: string, left: Binding["left"] = null): Binding {
   return { ...UNBOUND, volumeNodeId, left };
 }
@@ -79,13 +79,16 @@ export function bindTask(
   tasks: readonly Task[],
   successor: Successor,
 ): BoundTask {
-  // The task of a global service has its node.
+  // A global service's task is assigned to its node already.
   if (successor.slot === 0) return withNotes(UNBOUND, []);
   const data = ctx.locator.locate(successor.slot, tasks);
   return withNotes(bindingOf(ctx, data, tasks, successor), writtenNodesIn(data));
 }
 
-/** The same after an operation has stopped the replica. Where the volumes have no records, the hold names the node. */
+/**
+ * Like {@link bindTask}, for a replica whose hold an operation has released. If its volumes have no records, the hold's
+ * node is used.
+ */
 export function bindReleased(
   ctx: BindingContext,
   tasks: readonly Task[],
@@ -108,7 +111,7 @@ function withNotes({ left, ...fields }: Binding, writtenNodes: readonly LeftVolu
   return { ...fields, notes: hasNotes ? { leftVolumes: left, writtenNodes } : NO_NOTES };
 }
 
-/** The first step that knows a node decides. */
+/** Tries the numbered steps in order. The first that yields a node or a wait decides. */
 function bindingOf(
   ctx: BindingContext,
   { volumes: all, directories, imageVolumes, lastNode }: ReplicaData,
@@ -125,35 +128,42 @@ function bindingOf(
   const isFirst = !hasOwnCopy && !mayLeave && !tasks.some(hasStarted);
   const imported = isFirst ? byImport(ctx, slot) : undefined;
   if (imported) return imported;
-  // 2. Its named volumes. One that the service mounts from now on must not take it away from its directories.
+  // 2. The replica's named volumes. A newly mounted one must not pull it away from its bind mounts.
   const recorded = byVolumes(ctx, volumes, mayLeave);
   const isSplit = home && !hasOwnCopy && recorded?.volumeNodeId !== home.nodeId;
   if (recorded) return isSplit && mustWait(ctx) ? waiting(VolumeWait.SPLIT) : recorded;
-  // 3. The node of its last task. Once the records cover the slot, that matters only for a sticky or waiting task.
+  // 3. The node of the replica's last task. Once the volume records are up to date, that matters only for a sticky service
+  // or a task that is bound already.
   const isPinned =
     isSticky(ctx.service) || tasks.some((task) => isWanted(task) && task.volumeNodeId !== "");
   if (lastNode.copy && (!hasRecords || isPinned) && !followsReplicas(ctx, tasks, home)) {
-    // A task that crashes on its empty volume must not hide where the data is.
+    // A restart inherits the note of where the data was left, so that a task that crashes on an empty volume does not
+    // erase it.
     const before = isRestart && !hasRecords ? lastNode.left[0] : null;
     if (isWorthWaitingFor(ctx, lastNode.copy, mayLeave))
       return boundTo(lastNode.copy.nodeId, before);
     if (lastNode.hasVolumes && !hasRecords) return boundTo("", lastNode.copy);
   }
-  // 4. Its directories. Under the policy `wait`, it stays bound even to a node that was removed, until a user chooses another.
+  // 4. The replica's bind mounts. Under the policy `wait`, it stays bound even to a removed node, until a user chooses
+  // another.
   if (home) {
     const stays = ctx.node(home.nodeId) ? isWorthWaitingFor(ctx, home, mayLeave) : mustWait(ctx);
     return stays ? boundTo(home.nodeId) : UNBOUND;
   }
-  // 5. Files in its image volumes, of which the records do not know yet.
+  // 5. Files in the replica's image volumes that the records do not include yet.
   const { copy } = imageVolumes;
   if (copy && staysWithImageData(ctx, imageVolumes)) return boundTo(copy.nodeId);
   if (mayLeave) return UNBOUND;
-  // 6. The services that it is linked with, and last its empty image volumes, which its predecessor may fill when it stops.
+  // 6. The node of the services that it shares data with, or else that of its empty image volumes, which the previous task
+  // may fill when it stops.
   const host = ctx.node(copy?.nodeId ?? "");
   return boundTo(firstNodeOf(ctx)?.id ?? (host && takesTaskNow(ctx, host) ? host.id : ""));
 }
 
-/** Empty volumes are worth no wait. If they get files before the task has started, the orchestrator binds it again. */
+/**
+ * Whether the node can take the task right now. A task never waits for empty volumes; if they get files before it
+ * starts, the orchestrator binds it again.
+ */
 function takesTaskNow(ctx: DataContext, host: Node): boolean {
   const isRefusing = refusingConditions(host, ctx.service.spec?.task ?? null).length > 0;
   return isSchedulable(host) && !isRefusing && mayReturnTo(ctx, host);
@@ -167,7 +177,10 @@ export function staysWithImageData(
   return hasFiles && (hasWaitPolicy(service.spec, cluster) || isSticky(service));
 }
 
-/** Whether the slot's last node does not count: the directory that it shares with other replicas has one, or it has yet to use their data. */
+/**
+ * Whether the replica goes where the other replicas' shared data is, rather than to its last node: a shared directory
+ * has a known node, or the replica has not used the shared data yet.
+ */
 function followsReplicas(
   { service, volumes }: BindingContext,
   tasks: readonly Task[],
@@ -184,7 +197,10 @@ export function byImport(ctx: DataContext, slot: number): Binding | undefined {
   return node && waitsFor(ctx, node) ? boundTo(node.id) : undefined;
 }
 
-/** The binding of a replica with these named volumes; undefined if none of them has a copy yet, or their records lag. */
+/**
+ * The binding of a replica with these named volumes; undefined if none of them has a copy yet, or their records are not
+ * up to date.
+ */
 export function byVolumes(
   ctx: DataContext,
   volumes: readonly VolumeLocation[],
@@ -195,14 +211,17 @@ export function byVolumes(
   return byNeededVolumes(ctx, needed, mayLeave) ?? byDisposableVolumes(ctx, disposable, mayLeave);
 }
 
-/** A replica prefers the node with such volumes. It waits for that node only if it is sticky, or a service that shares them does. */
+/**
+ * The binding by volumes with only temporary files or logs. The replica prefers their node, but waits for it only if
+ * the service is sticky, or a service that shares them must wait.
+ */
 function byDisposableVolumes(
   ctx: DataContext,
   volumes: readonly VolumeLocation[],
   mayLeave: boolean,
 ): Binding | undefined {
   if (volumes.some(({ trust }) => trust === "lagging")) return undefined;
-  // The services that share a volume may have gone on to another copy.
+  // Prefer copies in use over the replica's own, since the services that share the volume may have moved to another copy.
   const copies = [
     ...volumes.flatMap(({ found }) => found.filter((copy) => roleOf(copy) === "in-use")),
     ...volumes.flatMap(({ own, found }) => own ?? found),
@@ -227,20 +246,22 @@ function byNeededVolumes(
   if (doubts.includes("lagging")) return undefined;
   if (doubts.includes("awaited")) return waiting(VolumeWait.UNCONFIRMED);
   if (doubts.includes("ambiguous")) return waiting(VolumeWait.UNCLEAR);
-  // 2. A task has one node, so one volume decides for all: the one whose own copy was used last, or else the first
+  // 2. A task runs on one node, so one volume decides for all: the one whose claimed copy was used last, or else the first
   // that has a copy.
   const owned = volumes.flatMap((one) => one.own ?? []);
   const own = lastUsed(owned);
   const main = volumes.find((one) => (own ? one.own === own : one.copy));
   if (!main) return undefined;
   const other = main.found.length === 1 ? main.found[0] : undefined;
-  // The policy `start-empty` accepts the loss of a node, but not that of data which may still be somewhere.
+  // Even the policy `start-empty`, which accepts the loss of a node, waits for missing data that may still be on another
+  // node.
   const lacksCopy = owned.some(isMissing);
   const waits = hasWaitPolicy(ctx.service.spec, ctx.cluster);
   const needsData = waits || (lacksCopy && !ctx.service.spec?.needsNoBackup);
-  // A copy that was left behind is older, and after something has gone back in time, any other may be.
+  // `spare` is the alternative to the replica's own copy. If the data is needed, exclude one that may be older: a
+  // left-behind copy, or any copy after a rollback of a disk or of the state.
   const spare = (other === main.left[0] || lacksCopy) && own && needsData ? undefined : other;
-  // 3. The own copy comes before the spare one. Either must exist, on a node that is worth waiting for.
+  // 3. Prefer the replica's own copy to the spare one. Either must exist, on a node that is worth waiting for.
   const isAwaited = (copy: VolumeCopy): boolean =>
     waits
       ? !mayLeave && ctx.node(copy.nodeId) !== undefined
@@ -252,7 +273,7 @@ function byNeededVolumes(
   // 4. Without a target, even a deleted copy keeps the replica on its node. Data on any other node is noted as left, so
   // that a start without it is reported.
   const nodeId = (target ?? choices[0])?.nodeId ?? "";
-  // The records of a removed node are about to pass to its machine, if that has joined again.
+  // A copy on a removed node counts as being on the target if its machine has rejoined as that node.
   const isThere = (copy: VolumeCopy): boolean =>
     !ctx.node(copy.nodeId) && laterSelf(copy, ctx.volumes)?.nodeId === nodeId;
   const elsewhere = volumes
@@ -260,7 +281,8 @@ function byNeededVolumes(
     .filter((copy) => !isThere(copy))
     .find((copy) => copy.nodeId !== nodeId && !isDeleted(copy));
   if (elsewhere && elsewhere !== own && waits) return waiting(VolumeWait.SPLIT);
-  // A recovered copy has the lineage of the one that it replaces. One that was left for a newer copy has none.
+  // Also report a left-behind copy, unless it has the current copy's data ID (it was recovered) or none (a newer copy
+  // replaced it).
   const before = volumes
     .flatMap((one) => one.left.filter(({ dataId }) => ![one.own?.dataId, ""].includes(dataId)))
     .find((copy) => copy.nodeId !== nodeId);

@@ -7,13 +7,13 @@ import { volumeAt } from "./volume-mounts.ts";
 /** A file or folder in a volume. */
 export interface VolumePath {
   readonly volume: VolumeName;
-  /** As the container sees it, or `VOLUME:/PATH` if that does not mount the volume. */
+  /** The path as the container sees it, or `VOLUME:/PATH` if the container does not mount the volume. */
   readonly shown: string;
-  /** Relative to the volume's root, for which it is empty. */
+  /** The path relative to the volume's root; empty for the root itself. */
   readonly path: string;
 }
 
-/** Absolute, without `.` and `..`, and empty for the root. */
+/** Normalizes a path: absolute, without `.` and `..`, and empty for the root. */
 function clean(path: string): string {
   const names: string[] = [];
   for (const name of path.split("/"))
@@ -24,7 +24,10 @@ function clean(path: string): string {
 
 const isAtOrBelow = (path: string, folder: string): boolean => `${path}/`.startsWith(`${folder}/`);
 
-/** Where `asked` is among `volumes`, and which of them are mounted below it. `asked` may be `VOLUME:/PATH`. */
+/**
+ * Resolves `asked`, a container path or `VOLUME:/PATH`. `at` is its location in one of `volumes`, and `below` has the
+ * volumes that are mounted under it.
+ */
 export function locate(
   asked: string,
   volumes: readonly VolumeName[],
@@ -45,7 +48,7 @@ export function locate(
     shown: clean(target),
     path: clean(volume?.subpath ?? "").slice(1),
   }));
-  // The deepest mount hides the others, even if it has no backups.
+  // The deepest mount hides the others, even if it is not one of `volumes`.
   const [deepest] = mounts
     .filter(({ shown }) => isAtOrBelow(wanted, shown))
     .toSorted((a, b) => b.shown.length - a.shown.length);

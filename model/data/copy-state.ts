@@ -1,6 +1,7 @@
 /**
- * The states of a volume's copy, derived from its stored flags. Its *role* says what the copy is to the replicas, and its
- * *trust* whether the record and the data are what they seem. `copy-transitions.ts` says when they change.
+ * The states of a volume's copy on one node, derived from its stored flags. Its *role* says how replicas use the copy,
+ * and its *trust* whether the record and the data are up to date. A *claim* records that a replica uses the copy, or
+ * has left it. `copy-transitions.ts` lists the changes.
  */
 import { groupBy } from "../../lib/group-by.ts";
 import {
@@ -11,30 +12,33 @@ import {
 import { claimOf, isSameReplica, volumeKey, type Replica } from "./volume-copies.ts";
 
 export type Role =
-  /** No replica has claimed it, as a volume that a user has filled. A replica without a copy may take it. */
+  /** No replica has claimed it, as with a volume that a user has filled. A replica without a copy may take it. */
   | "unclaimed"
   /** It has the current data of the replicas that claim it. */
   | "in-use"
-  /** Its replicas have all gone on elsewhere. It may have the only version of some writes. */
+  /** All its replicas now use other copies. It may have writes that exist nowhere else. */
   | "left-behind"
   /** Another copy has taken its place. No task starts on it. */
   | "superseded"
   /** A move or a restore is filling it, or has failed to. No task starts on it. */
   | "incoming";
 
-/** The first of these that applies. */
+/** A copy has the first of these that applies. */
 export type Trust =
-  /** The record is from a backup of the swarm's state, or its disk had gone back, and the disks have not been compared with it. */
+  /**
+   * The record is from a restored state of the swarm, or the disk was rolled back, and the record has not been compared
+   * with the disks yet.
+   */
   | "restored"
-  /** The same after a start of all managers, which has most likely lost nothing. */
+  /** Not yet compared with the disks after a restart of all managers, which has most likely lost nothing. */
   | "unconfirmed"
-  /** The data is gone after something went back in time, so it may still be on another node. */
+  /** The data is gone after a disk or the swarm's state was rolled back, so it may still be on another node. */
   | "missing"
   /** The data is gone. */
   | "deleted"
   /** It has files, but older ones than its replicas have written. */
   | "gone-back"
-  /** It was deleted, and has new files. Those do not bring the data back. */
+  /** It was deleted, and has new files. The loss of the old data is still reported. */
   | "refilled"
   | "confirmed";
 
@@ -57,7 +61,7 @@ export function isCurrent({ state }: VolumeCopy): boolean {
   return state === State.CURRENT;
 }
 
-/** Whether it is `unclaimed`, and not even a replica that has left it is known. */
+/** Whether the copy is `unclaimed`, without even the claim of a replica that has left it. */
 export function isUntouched(copy: VolumeCopy): boolean {
   return isCurrent(copy) && copy.claims.length === 0;
 }
@@ -67,7 +71,10 @@ export function isOutdated({ state }: VolumeCopy): boolean {
   return state === State.SUPERSEDED || state === State.INCOMING;
 }
 
-/** `restored` or `unconfirmed`: the record may be older than the disk. The three tests below look past that. */
+/**
+ * `restored` or `unconfirmed`: the record may be older than the disk. `hasLostData`, `isDeleted` and `isMissing` answer
+ * regardless.
+ */
 export function awaitsComparison({ restoredVersion }: VolumeCopy): boolean {
   return restoredVersion > 0;
 }
@@ -77,7 +84,7 @@ export function hasLostData({ lostAtMs }: VolumeCopy): boolean {
   return lostAtMs > 0;
 }
 
-/** `deleted` or `missing`. */
+/** Whether the data is gone and the volume has no new files: `deleted` or `missing`. */
 export function isDeleted(copy: VolumeCopy): boolean {
   return hasLostData(copy) && !hasFiles(copy);
 }
@@ -86,7 +93,7 @@ export function isMissing(copy: VolumeCopy): boolean {
   return isDeleted(copy) && copy.hasGoneBack;
 }
 
-/** By its node's last list, or by what has just been done to it. A copy that a task is about to create is not there yet. */
+/** Whether the volume exists, by its node's last list or a recent operation. One that a task is about to create does not yet. */
 export function isOnItsNode({ isPresent }: VolumeCopy): boolean {
   return isPresent;
 }
@@ -101,7 +108,10 @@ export function holdsData(copy: VolumeCopy): boolean {
   return copy.claims.length > 0 || !copy.isEmpty;
 }
 
-/** Among the copies of one volume, those whose disks may overrule an unconfirmed record. That includes copies made after the backup. */
+/**
+ * The copies of one volume that must be compared with their disks, if any record is unconfirmed. That includes
+ * unclaimed copies, which may be newer than the restored state.
+ */
 export function unconfirmedAmong(copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
   if (!copies.some(awaitsComparison)) return [];
   return copies.filter(
@@ -109,7 +119,10 @@ export function unconfirmedAmong(copies: readonly VolumeCopy[]): readonly Volume
   );
 }
 
-/** The records to mark as unconfirmed. An earlier comparison may still be open for the others, and reaches further back. */
+/**
+ * The copies with no comparison pending, which can be marked as unconfirmed. The others keep their mark, whose older
+ * version reaches further back.
+ */
 export function confirmedAmong(copies: Iterable<VolumeCopy>): readonly VolumeCopy[] {
   return [...groupBy(copies, volumeKey).values()].flatMap((all) => {
     const open = new Set(unconfirmedAmong(all));
@@ -117,12 +130,15 @@ export function confirmedAmong(copies: Iterable<VolumeCopy>): readonly VolumeCop
   });
 }
 
-/** The record of a state that may have gone back in time, and is at `version`. */
+/** Marks the record as unconfirmed. `version` is that of the state, which may have been rolled back. */
 export function doubted(copy: VolumeCopy, version: number): VolumeCopy {
   return { ...copy, restoredVersion: version };
 }
 
-/** The records as a restore of the state of `version` leaves them. Replicas may have moved since, and the machine may lack its volumes. */
+/**
+ * Marks all records after a restore of the state at `version`. Replicas may have moved since, and machines may lack
+ * their volumes.
+ */
 export function restoredAll(copies: readonly VolumeCopy[], version: number): readonly VolumeCopy[] {
   const confirmed = new Set(confirmedAmong(copies));
   return copies.map((copy) => ({
@@ -134,7 +150,10 @@ export function restoredAll(copies: readonly VolumeCopy[], version: number): rea
 /** Maximum number of claims on one copy. The oldest is dropped first; its replica is then placed like a new one. */
 const CLAIMS_MAX = 1_000;
 
-/** The copy with these claims, and the role that follows from them. An outdated one stays so until a replica uses it. */
+/**
+ * The copy with these claims, and the role that follows from them. A superseded or incoming copy keeps its role until a
+ * replica uses it.
+ */
 export function withClaims(copy: VolumeCopy, claims: readonly VolumeClaim[]): VolumeCopy {
   const isUsed = claims.some(({ hasLeft }) => !hasLeft);
   const unused = claims.length > 0 ? State.LEFT_BEHIND : State.CURRENT;
@@ -155,16 +174,20 @@ export function usedBy(copy: VolumeCopy, replica: Replica): VolumeCopy {
   return withClaim(copy, replica, false);
 }
 
-/** The replica goes on with another copy. Its claim stays, so that this one is reported and not pruned. */
+/** Records that the replica now uses another copy. Its claim stays, so that this copy is reported and not pruned. */
 export function leftBy(copy: VolumeCopy, replica: Replica): VolumeCopy {
   return withClaim(copy, replica, true);
 }
 
-/** {@link leftBy} after something went back in time. Even a superseded copy is then left behind, until a user has chosen. */
+/**
+ * Like {@link leftBy}, after a disk or the state was rolled back. Even a superseded copy then counts as left behind,
+ * until a user chooses a copy.
+ */
 export function leftInDoubt(copy: VolumeCopy, replica: Replica): VolumeCopy {
   const next = leftBy(copy, replica);
   if (roleOf(next) === "in-use") return next;
-  // Nobody knows how its data relates to that of the current copy. The doctor says so for a copy without a lineage.
+  // Clear the data ID: how this data relates to the current copy's is unknown, and `swarm doctor` says so for a copy
+  // without one.
   const dataId = roleOf(copy) === "left-behind" ? next.dataId : "";
   return { ...next, state: State.LEFT_BEHIND, dataId };
 }

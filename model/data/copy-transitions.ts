@@ -17,20 +17,22 @@ export type Transition = readonly [from: readonly CopyState[] | "any", to: reado
 export const TRANSITIONS = {
   /** A task was assigned, has started or has ended (`task-use.ts`, `image-volume-use.ts`). A one-off command claims as its service's task would. */
   task: [
-    // Its replica has started there. For an outdated copy, the task was on its way before the copy became so.
+    // A replica has started on the copy. On an outdated copy, that happens only if the task was assigned before it became
+    // outdated.
     ["any", ["in-use"]],
-    // Its replicas have all started elsewhere, or a task that was given up may have written to it.
+    // The copy's replicas have all started elsewhere, or an abandoned task may have written to it.
     [["in-use", "unclaimed", "none"], ["left-behind"]],
     // The task that claimed it has never run.
     [["in-use"], ["unclaimed", "none"]],
     // A replica has returned to older files in the volume of its image.
     ["any", ["gone-back", "restored"]],
-    // The volume of an image is there again.
+    // A task has recreated a deleted image volume.
     [["deleted"], ["refilled"]],
   ],
   /** A node has listed its volumes (`node-report.ts`). */
   report: [
-    // A new volume. It is left behind if its disk says that a replica has run on it. Skep's own temporary names tell their role.
+    // A new volume. It is left behind if its disk shows that a replica has run on it. Skep's temporary volumes get their
+    // role from their names.
     [["none"], ["unclaimed", "left-behind", "incoming", "superseded"]],
     // The disk of the copy in use went back to a snapshot, and the copy that it had superseded is newer. They change places.
     [["superseded"], ["in-use"]],
@@ -39,7 +41,8 @@ export const TRANSITIONS = {
     [["left-behind", "in-use"], ["unclaimed"]],
     // It is gone, and no service needs it.
     ["any", ["none"]],
-    // It is gone, and a service needs it. It is missing if its disk went back, or a superseded copy has earlier data.
+    // It is gone, and a service needs it. It is `missing` if its disk was rolled back, or a superseded copy has earlier
+    // data.
     [["confirmed", "refilled"], ["deleted"]],
     [["confirmed", "refilled", "deleted", "gone-back"], ["missing"]],
     // It has files again.
@@ -58,26 +61,30 @@ export const TRANSITIONS = {
   /** All managers have started, or the swarm's state was restored. */
   doubt: [
     ["any", ["unconfirmed", "restored"]],
-    // A restore during an earlier comparison finds a copy that is newer than that state.
+    // The state is restored while a comparison is pending, and the copy was found after that comparison began.
     [
       ["confirmed", "refilled", "deleted"],
       ["gone-back", "missing"],
     ],
   ],
-  /** The nodes have listed their volumes after that (`restored-records.ts`). */
+  /** The records are compared with the nodes' volume lists, after `doubt` (`restored-records.ts`). */
   comparison: [
     [
       ["unconfirmed", "restored", "gone-back"],
       ["confirmed", "refilled", "deleted", "missing"],
     ],
-    // A replica follows the latest start that a disk knows of, and leaves the other copies on which it has started since.
+    // A replica gets the copy with its latest start on any disk, and leaves the other copies that it has used since the
+    // state was saved.
     ["any", ["in-use", "left-behind"]],
     // It may have newer data than the records know, so it must not be pruned.
     [["superseded"], ["unclaimed"]],
   ],
-  /** `swarm volume choose` (`choice.ts`). The rivals are superseded, or forgotten if they or their nodes are gone. */
+  /**
+   * `swarm volume choose` (`choice.ts`). The other copies are superseded, or their records dropped if they or their
+   * nodes are gone.
+   */
   choice: [["any", ["in-use", "unclaimed", "left-behind", "confirmed", "superseded", "none"]]],
-  /** An operation locks a copy that has no record yet. This and the following write through `handover.ts`. */
+  /** An operation locks a copy that has no record yet. This cause and the next three are written by `operation-records.ts`. */
   lock: [[["none"], ["unclaimed"]]],
   move: [
     ["any", ["incoming"]],
@@ -103,7 +110,8 @@ export const TRANSITIONS = {
   ],
   /** `swarm backup recover`. */
   recovery: [
-    // The target until the whole set is there, and copies on which the replicas have started empty meanwhile.
+    // The target is superseded until the whole backup set is restored. So are copies on which the replicas started empty
+    // after the loss.
     ["any", ["superseded"]],
     [["superseded"], ["in-use", "unclaimed"]],
     // The lost copy may have writes that the backup lacks.

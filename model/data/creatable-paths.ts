@@ -1,6 +1,7 @@
 /**
- * Which missing directories a new task may create. One that has ever had data must not be created: the replica would start
- * empty, as after a mount that has failed. In doubt, the node rejects the task and names the path.
+ * Decides which missing bind sources a new task may create. A directory that has ever had data must not be created
+ * again, as after a failed mount, or the replica would start empty. In doubt, the node rejects the task and names the
+ * path.
  */
 import { cleanPath } from "../../contract/bind-mount.ts";
 import { createdPaths, MAY_CREATE_LABEL } from "../../contract/api/labels.ts";
@@ -21,7 +22,8 @@ export function withCreatablePaths(
   const { annotations = null } = spec ?? {};
   const listed = createdPaths(annotations?.labels);
   if (!annotations || listed.length === 0) return annotations;
-  // Nodes do not report on the paths of global services, and those keep no list of where they have written.
+  // For a global service, nodes do not report on paths and tasks do not record where they wrote. Any earlier task counts
+  // as having run.
   const isGlobal = slot === 0;
   const hasRun = isGlobal ? origin !== null : directoriesBefore({ origin }) !== undefined;
   const earlier = isForSpec ? createdPaths(previousSpec?.annotations?.labels) : listed;

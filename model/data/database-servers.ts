@@ -1,4 +1,4 @@
-/** Applies the rules about databases, which are written for the API's types, to stored services. */
+/** Adapts stored services to the rules that recognize database servers, which take the Docker API's types. */
 import { SIDECARS, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts";
 import { DEPENDS_LABEL, SCHEDULE_LABEL, STOPPED_LABEL } from "../../contract/api/labels.ts";
 import type * as Docker from "../../contract/api/service-types.ts";
@@ -25,7 +25,7 @@ function templateOf({ image, command, args, env, mounts }: ContainerSpec): Docke
   return { ContainerSpec: { Image: image, Command: command, Args: args, Env: env, Mounts } };
 }
 
-/** The part of `spec` that those rules read. Init steps are given as sidecars. */
+/** Converts the part of `spec` that the database rules read. Init steps are passed as sidecars. */
 export function serverSpecOf(spec: ServiceSpec): Docker.ServiceSpec {
   const [main, ...extras] = containersOf(spec.task).map(templateOf);
   const { constraints = [], maxReplicas = 0 } = spec.task?.placement ?? {};
@@ -49,12 +49,12 @@ export function serverSpecOf(spec: ServiceSpec): Docker.ServiceSpec {
 const hasMounts = (spec: TaskSpec | null | undefined): boolean =>
   containersOf(spec).some(({ mounts }) => mounts.length > 0);
 
-/** See {@link serverFilesOf}. */
+/** The database servers among the service's containers, with their data locations. See {@link serverFilesOf}. */
 export function databasesOf({ spec }: Pick<Service, "spec">): readonly ServerFiles[] {
   return spec && hasMounts(spec.task) ? serverFilesOf(serverSpecOf(spec)) : [];
 }
 
-/** The same for a task, whose service may have changed or gone. */
+/** Like {@link databasesOf}, from a task's own spec, since its service may have changed or been removed. */
 export function databasesOfTask({
   spec: task,
   serviceAnnotations: annotations,

@@ -1,6 +1,7 @@
 /**
- * The volumes of mounted files (contract/file-volume.ts). A spec gives their names, but one exists only once a task has changed
- * the file. The task's node then reports it among `imageVolumes`, and from there on it is recorded like a named volume.
+ * File volumes store a task's changes to a writable secret or config file (contract/file-volume.ts). Their names follow
+ * from the spec, but one exists only once a task has changed the file. The node then reports it in `imageVolumes`, and
+ * it is recorded like a named volume.
  */
 import {
   fileOwner,
@@ -37,7 +38,7 @@ export function fileVolumeNames(task: Mounter): readonly string[] {
   return [...new Set(files.map(({ volume }) => volume).filter(Boolean))];
 }
 
-/** Whether the task gets the file of that volume as it was deployed, because it mounts the file read-only. */
+/** Whether the task mounts the file of that volume read-only, and so sees the deployed content without any changes. */
 export function hasReadOnlyCopy({ spec, serviceAnnotations }: Mounter, volume: string): boolean {
   const owner = fileOwner(serviceAnnotations?.name ?? "", serviceAnnotations?.labels);
   return containersOf(spec).some(({ secrets, writableSecrets }) =>
@@ -57,14 +58,17 @@ export function fileVolumeNamesOf({ spec }: Service): readonly string[] {
   });
 }
 
-/** The volumes of the changed files that the task's node has reported. It cannot report any that the spec does not name. */
+/** The file volumes that the task's node has reported. Names that do not follow from the task's spec are ignored. */
 export function fileVolumesOf(task: Task): readonly string[] {
   const reported = task.status?.container?.imageVolumes ?? NONE;
   if (reported.length === 0) return NONE;
   return fileVolumeNames(task).filter((name) => reported.includes(name));
 }
 
-/** Those that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
+/**
+ * The task's file volumes that the records do not include yet. A provisional replacement task counts only once it has
+ * taken over, or been given up.
+ */
 export function unrecordedFileVolumes(task: Task): readonly string[] {
   const names = fileVolumesOf(task);
   if (names.length === 0 || (isStandIn(task) && isWanted(task))) return NONE;

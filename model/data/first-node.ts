@@ -1,4 +1,7 @@
-/** Where a replica goes that has no data of its own yet: to the services that it is linked with, or to its filled directory. */
+/**
+ * Chooses the node for a replica that has no data of its own yet: that of the services it shares data with, or the one
+ * where its volume or directory already exists.
+ */
 import { BindSourceState, type Node, type Service, type Task } from "../../proto/generated.ts";
 import { nodeFits } from "../constraint.ts";
 import { missingDevices } from "../devices.ts";
@@ -19,7 +22,7 @@ export interface PlacementContext extends DataContext {
   readonly tasksOf: (serviceId: string) => Iterable<Task>;
 }
 
-/** The node on which a service with one node runs, is about to, or ran last. */
+/** The node on which a single-node service runs, is about to run, or ran last. */
 export function nodeOfService(
   { tasksOf, node }: PlacementContext,
   { id }: Service,
@@ -46,7 +49,8 @@ export function firstNodeOf(ctx: PlacementContext): Node | undefined {
     const node = nodeOfService(ctx, other);
     if (node && suits(ctx, node) && isSchedulable(node)) return node;
   }
-  // Volumes may be older than their services, as after `docker compose down`. `up SERVICE` creates an empty one to choose the node.
+  // A volume may exist before its service, as after `docker compose down`. `up SERVICE` also creates an empty one, to fix
+  // the node.
   for (const member of [service, ...linked])
     for (const name of storageOf(member.spec?.task).volumes) {
       const copies = volumes.copies({ runtime: volumeRuntime(member.spec?.task), name });
@@ -54,7 +58,7 @@ export function firstNodeOf(ctx: PlacementContext): Node | undefined {
       const node = only && !other ? ctx.node(only.nodeId) : undefined;
       if (node && suits(ctx, node) && isSchedulable(node)) return node;
     }
-  // A project's folder is often copied to all nodes. If its data directory has files on only one, they are the data.
+  // A project's directory is often copied to all nodes. If its data directory has files on only one node, use that node.
   for (const member of [service, ...linked])
     for (const path of storageAt(replicaOf(member, 1), volumes).directories) {
       const [only, other] = [...volumes.nodesWith(path)].filter(

@@ -1,4 +1,7 @@
-/** Which image volumes hold their replica: those with files. Many images declare a volume that they never fill. */
+/**
+ * Decides which image volumes (those that only an image declares) bind a replica to its node. Only those with files do,
+ * since many images declare a volume that they never fill.
+ */
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { make } from "../../proto/codec.ts";
@@ -39,7 +42,10 @@ export function hasImageFiles(copy: VolumeCopy): boolean {
   return isCurrent && isImageVolume(copy.name) && (hasFiles(copy) || hasLostData(copy));
 }
 
-/** Whether any replica of the service has files in an image volume, or a changed file. The locator answers for one replica. */
+/**
+ * Whether any replica of the service has files in an image volume, or has changed a mounted file. For a single replica,
+ * use `Locator`.
+ */
 export function hasImageData(
   service: Service,
   { filledImageCopies, copies }: VolumeLookup,
@@ -62,14 +68,17 @@ export function hasUnreportedStop(task: Task, node: NodeLookup): boolean {
   return !hasEnded(task) && isLost(host) && isShuttingDown(host);
 }
 
-/** The task's image volumes that have files by its own status, which is ahead of the records, or may have got some at its stop. */
+/**
+ * The task's image volumes that have files by its status, which is newer than the records. All count if the task's stop
+ * was never reported.
+ */
 export function writtenImageVolumesOf(task: Task, node: NodeLookup): readonly string[] {
   return hasUnreportedStop(task, node) ? imageVolumesOf(task) : filledImageVolumesOf(task);
 }
 
 /**
- * The task in the state ORPHANED: its node is no longer expected to report on it. The status takes over what
- * {@link writtenImageVolumesOf} concludes from the node, whose record may be removed next.
+ * Returns the task in the state ORPHANED, in which its node is no longer expected to report. The result of
+ * {@link writtenImageVolumesOf} is stored in the status, since it depends on the node, which may be removed next.
  */
 export function orphaned(
   task: Task,
@@ -82,7 +91,10 @@ export function orphaned(
   return { ...task, status: { ...status, container: { ...status.container, filledImageVolumes } } };
 }
 
-/** Whether the replica with these tasks mounts the volume; undefined if none shows it. One that has failed may not have got that far. */
+/**
+ * Whether the replica with these tasks mounts the image volume; undefined if no task shows it. A failed task counts
+ * only if it reported the volume, since it may have failed earlier.
+ */
 export function mountsImageVolume(tasks: readonly Task[], name: string): boolean | undefined {
   const hasRun = (task: Task): boolean =>
     stateOf(task) >= TaskState.RUNNING && stateOf(task) <= TaskState.SHUTDOWN;

@@ -1,4 +1,7 @@
-/** Which tasks keep their image volumes. The leader tells the node, which knows neither the service nor the swarm's policy. */
+/**
+ * Decides whether a task's image volumes (those that only its image declares) persist for the next task. The leader
+ * decides, since the node knows neither the service nor the swarm's policy.
+ */
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { ORDER_FIELDS } from "../../contract/api/stack-record-types.ts";
 import { ImageVolumeUse, type Cluster, type Service, type Stack } from "../../proto/generated.ts";
@@ -7,7 +10,10 @@ import { updateOptions } from "../update-options.ts";
 import { imageOwnerOf } from "./image-volumes.ts";
 import { hasWaitPolicy } from "./volume-policy.ts";
 
-/** Compose mode chooses `start-first` by itself, without knowing of the image's volumes. Only the stack's record tells the two apart. */
+/**
+ * Whether the user asked for `start-first`. Compose mode also infers it, unaware of the image's volumes; the stack's
+ * record tells which.
+ */
 function asksToStartFirst(service: Service, stack: Stack | undefined): boolean {
   if (!updateOptions(service).startFirst) return false;
   if (labelOf(service.spec, COMPOSE_LABEL) !== "true") return true;
@@ -15,7 +21,10 @@ function asksToStartFirst(service: Service, stack: Stack | undefined): boolean {
   return recorded !== undefined && !recorded.inferred.includes(ORDER_FIELDS.update);
 }
 
-/** Two tasks never share a kept volume. So a service that may start empty, and asks for `start-first`, gets new ones for each task. */
+/**
+ * Two tasks never share a persistent image volume. So a service that may start empty and asks for `start-first` gets
+ * new anonymous volumes for each task.
+ */
 export function imageVolumeUseOf(
   service: Service,
   cluster: Cluster | undefined,

@@ -25,20 +25,20 @@ function ownerBy(annotations: Annotations | null | undefined): string {
   return imageVolumeOwner(annotations?.name ?? "", annotations?.labels);
 }
 
-/** The name that the service's image volumes begin with; empty if it keeps none. */
+/** The prefix of the names of the service's image volumes; empty if they do not persist. */
 export function imageOwnerOf({ spec, isOneOff, stepOf }: Service): string {
-  // A drill and the job of an init step have a new name for each run.
+  // One-off services and the jobs of init steps have a new name for each run, so nothing could persist.
   if (isOneOff || stepOf !== "" || !workloadOf(spec?.task)) return "";
   return ownerBy(spec?.annotations);
 }
 
-/** `OWNER.SLOT`, which the task's image volumes begin with; empty if it keeps none. */
+/** `OWNER.SLOT`, the prefix of the names of the task's image volumes; empty if they do not persist. */
 export function imageReplicaOf({ serviceAnnotations, slot }: Task): string {
   const owner = ownerBy(serviceAnnotations);
   return owner && `${owner}.${slot}`;
 }
 
-/** The image volumes that the task's node has reported. It cannot report those of another replica. */
+/** The image volumes that the task's node has reported. Names that belong to another replica are ignored. */
 export function imageVolumesOf(task: Task): readonly string[] {
   const names = task.status?.container?.imageVolumes ?? NONE;
   if (names.length === 0) return NONE;
@@ -64,19 +64,22 @@ export function hasImageVolumes(task: Task): boolean {
   return imageVolumesOf(task).length > 0;
 }
 
-/** The task's image volumes that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
+/**
+ * The task's image volumes that the records do not include yet. A provisional replacement task counts only once it has
+ * taken over, or been given up.
+ */
 export function unrecordedImageVolumes(task: Task): readonly string[] {
   const names = imageVolumesOf(task);
   if (names.length === 0 || (isStandIn(task) && isWanted(task))) return NONE;
   return names.filter((name) => !task.recordedImageVolumes.includes(name));
 }
 
-/** In `Task.recordedImageVolumes`: the records include that the task has reported files in the volume. */
+/** The entry in `Task.recordedImageVolumes` which says that the task's report of files in the volume was recorded. */
 export function filledMark(name: string): string {
   return `${name}/filled`;
 }
 
-/** The task's recorded image volumes that have been filled or emptied since the records last heard of them from the task. */
+/** The task's recorded image volumes that its status shows as filled or emptied since that was last recorded. */
 export function changedImageVolumes(task: Task): readonly string[] {
   const { recordedImageVolumes: recorded } = task;
   if (recorded.length === 0) return NONE;
@@ -87,7 +90,7 @@ export function changedImageVolumes(task: Task): readonly string[] {
   );
 }
 
-/** Whether a node of release 0.6.0, which keeps no image volumes outside Compose mode, has listed files in an anonymous one of the task. */
+/** Whether the task has files in an anonymous volume on a node of 0.6.0, where image volumes persist only in Compose mode. */
 export function hasAnonymousFiles(task: Task): boolean {
   return task.recordedImageVolumes.some(isAnonymousName) && !hasImageVolumes(task);
 }
@@ -114,7 +117,10 @@ export function mayMountImageVolume(task: Task, name: string): boolean {
   return !isKnown || imageVolumesOf(task).includes(name);
 }
 
-/** Nodes no longer keep a volume at such a path, but Compose mode of release 0.6.0 did. */
+/**
+ * Whether the copy is an image volume at a path for temporary files or logs. Only Compose mode of 0.6.0 made such
+ * volumes persist.
+ */
 export function isAtDisposablePath(
   { imagePath }: VolumeCopy,
   service: Service | undefined,

@@ -1,4 +1,7 @@
-/** Services that have to run on one node, because they mount the same data, directly or through others, or need one machine. */
+/**
+ * Finds "linked" services, which must run on one node: they mount the same data, directly or through others, or their
+ * stack is confined to one node.
+ */
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service, TaskSpec } from "../../proto/generated.ts";
 import { slotCount } from "../scale.ts";
@@ -9,24 +12,30 @@ import type { VolumeLookup } from "./volume-copies.ts";
 import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
 import { taskMounts } from "../workload.ts";
 
-/** Larger groups are cut off. Their other members still follow the volumes that they mount themselves. */
+/** Larger groups are truncated. The remaining services are still placed by the volumes that they mount themselves. */
 const LINKED_MAX = 100;
 
 export function hasOneTask(service: Service): boolean {
   return slotCount(service) === 1;
 }
 
-/** Whether the service's tasks belong on one node. Other replicas have separate data, so nothing can be placed with all of them. */
+/**
+ * Whether all the service's tasks run on one node: it has one replica, or its replicas share data. Only such a service
+ * can be linked.
+ */
 export function hasOneNode(service: Service, lookup: VolumeLookup): boolean {
   return hasOneTask(service) || (slotCount(service) > 1 && sharesData(service, lookup));
 }
 
-/** A quick check: tasks that fail it are linked to nothing. */
+/** A quick test: a task for which it is false has no linked services. */
 export function mayBeLinked(spec: TaskSpec | null): boolean {
   return taskMounts(spec).length > 0 || Boolean(spec?.placement?.affinities.length);
 }
 
-/** The stack of a service that keeps to one machine with it, which Compose mode says by an affinity to that stack. Otherwise empty. */
+/**
+ * The service's stack, if that is confined to one node, which Compose mode expresses as an affinity to the stack.
+ * Otherwise empty.
+ */
 export function machineGroupOf({ spec }: Service): string {
   const stack = labelOf(spec, STACK_LABEL);
   const isNear = spec?.task?.placement?.affinities.some(
@@ -51,7 +60,7 @@ function* neighboursOf(service: Service, lookup: VolumeLookup): Iterable<Service
     for (const other of lookup.binding(path)) if (keepsDataIn(other, path)) yield other;
 }
 
-/** The other services with one node that are linked to `service`, the nearest first. */
+/** The other single-node services that are linked to `service`, direct links first. */
 export function linkedServices(service: Service, lookup: VolumeLookup): readonly Service[] {
   if (!hasOneNode(service, lookup)) return [];
   const found = new Map([[service.id, service]]);

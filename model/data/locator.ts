@@ -1,4 +1,7 @@
-/** The one lookup that says where the data of a replica is, how far that is trusted, and why (README.md). */
+/**
+ * Finds where a replica's data is, how far that is trusted, and on what evidence (README.md). A "copy" is a volume on
+ * one node, and a "claim" records that a replica uses it. Image volumes are those that only an image declares.
+ */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import type { LeftVolumes, Node, Service, Task, VolumeCopy } from "../../proto/generated.ts";
@@ -76,18 +79,18 @@ export type Evidence =
   | "record"
   | "none";
 
-/** Why a location is not simply as trusted as its copy. */
+/** Reasons for which a location has another trust than its copy's. */
 export type Doubt =
-  /** A task has done something that the records do not include yet, so `ReplicaData.lastNode` knows better. */
+  /** The records do not include a task's latest use yet, so `ReplicaData.lastNode` is more accurate. */
   | "lagging"
   /** A node that is up is about to confirm or correct the records. */
   | "awaited"
   /** Several copies may be the replica's. */
   | "ambiguous"
-  /** No disk notes whether it is the same data, as for a directory. */
+  /** The disk has no marker that identifies the data, as for a bind mount. */
   | "unchecked";
 
-/** Where one kind of a replica's data is. A copy that is no volume is known only by its node. */
+/** Where one kind of a replica's data is. For data that is not a volume, `Copy` is just the node. */
 export interface Location<Copy extends LeftVolumes = LeftVolumes> {
   /** The copy that the replica needs; undefined if there is none yet, or several. */
   readonly copy: Copy | undefined;
@@ -109,15 +112,15 @@ export interface VolumeLocation extends Location<VolumeCopy> {
 export interface ReplicaData {
   /** One for each named volume on a node's own disk, each image volume with files, and each mounted file that a task has changed. */
   readonly volumes: readonly VolumeLocation[];
-  /** Its bind mounts with data. They cannot be moved, so they are together. */
+  /** The replica's bind mounts with data. They cannot be moved, so one location covers them all. */
   readonly directories: Location;
-  /** The node with its image volumes and changed files, also if they are empty or not recorded yet. */
+  /** The node with the replica's image volumes and changed files, even if they are empty or not recorded yet. */
   readonly imageVolumes: Location & { readonly hasFiles: boolean };
-  /** Whatever its last task has left on its node: for a sticky service, and while the records lag. */
+  /** The node of the replica's last task. It decides for a sticky service, and while the records are not up to date. */
   readonly lastNode: Location & { readonly hasVolumes: boolean };
 }
 
-/** The location that the last of `copies` has. */
+/** A location at the last of `copies`; the earlier ones count as left behind. */
 function latestOf(copies: readonly LeftVolumes[], why: Evidence): Location {
   const copy = copies.at(-1);
   return { copy, why: copy ? why : "none", trust: "unchecked", left: copies.slice(0, -1) };
@@ -152,12 +155,12 @@ export class Locator {
   readonly #service: Service;
   readonly #lookup: VolumeLookup;
   readonly #fileVolumes: readonly string[];
-  /** By source: the copies available to the replicas that share that name, one for each. */
+  /** Cache, by mount source: the unclaimed copies for replicas that have separate data under one volume name. */
   readonly #free = new Map<string, readonly VolumeCopy[]>();
-  /** By {@link volumeKey}, since many replicas may share a name. */
+  /** Cache, by {@link volumeKey}: whether a node is about to confirm a copy. Many replicas may share a name. */
   readonly #unconfirmed = new Map<string, boolean>();
 
-  /** By source: the copy that new replicas join. */
+  /** Cache, by mount source: the shared copy that new replicas join. */
   readonly #joined = new Map<string, VolumeCopy | undefined>();
 
   #sharedData: readonly string[] | undefined;
@@ -170,7 +173,7 @@ export class Locator {
     this.#fileVolumes = fileVolumeNamesOf(service);
   }
 
-  /** @param tasks those of the slot. Without them, only the records answer */
+  /** @param tasks the slot's tasks. Without them, the answer comes from the records alone */
   locate(slot: number, tasks: readonly Task[] = []): ReplicaData {
     const volumes = this.volumesAt(slot, tasks);
     return {
@@ -181,7 +184,7 @@ export class Locator {
     };
   }
 
-  /** Only the `imageVolumes` of {@link locate}. An update asks at each of its steps, and most replicas have none. */
+  /** Only the `imageVolumes` of {@link locate}, with a fast path: an update asks at every step, and most replicas have none. */
   imageVolumesAt(slot: number, tasks: readonly Task[]): ReplicaData["imageVolumes"] {
     const hasNone =
       this.#fileVolumes.length === 0 &&
@@ -207,8 +210,8 @@ export class Locator {
   }
 
   /**
-   * The volumes of the changed files that the replica uses. One that it has left, or that only others have used, counts unless the
-   * replica has other data, which may be on another node.
+   * The volumes of the changed mounted files that the replica uses. One that it has left, or that only others have
+   * used, counts only if the replica has no other data, which might be on another node.
    */
   #changedFiles(
     slot: number,
@@ -235,7 +238,10 @@ export class Locator {
     return (last ? unrecordedFileVolumes(last) : []).some((one) => this.#fileVolumes.includes(one));
   }
 
-  /** Whether `last` may have changed a file that the next task mounts too, without its node having been able to say so. */
+  /**
+   * Whether `last` may have changed a mounted file that the next task mounts too, during a shutdown that its node never
+   * reported.
+   */
   #mayHaveSavedFiles(last: Task): boolean {
     const isInherited = (name: string): boolean => this.#fileVolumes.includes(name);
     return hasUnreportedStop(last, this.#lookup.node) && fileVolumeNames(last).some(isInherited);
@@ -260,7 +266,7 @@ export class Locator {
     return { ...latestOf([...(left ? [left] : []), { nodeId, hostname }], "task"), hasVolumes };
   }
 
-  /** A copy with the replica's name may belong to another stack, whose name begins like this one's. */
+  /** The copies of the slot's image volumes. The owner is checked too, since another stack's name may begin like this one's. */
   #imageCopies(slot: number): readonly VolumeCopy[] {
     const service = this.#service;
     const owner = (this.#imageOwner ??= imageOwnerOf(service));
@@ -275,7 +281,7 @@ export class Locator {
     );
   }
 
-  /** The names of the image volumes that hold the replica like its `named` ones. */
+  /** The names of the image volumes that have files, and so bind the replica to a node as its `named` volumes do. */
   #filledImageVolumes(
     slot: number,
     tasks: readonly Task[],
@@ -291,12 +297,13 @@ export class Locator {
     );
     const holds = (copy: VolumeCopy): boolean => {
       const isUsed = roleOf(copy) === "in-use";
-      // The copy in use decides, also if it is empty.
+      // If a copy of this volume is in use, only that one counts, even if it is empty.
       if (!isUsed && copies.some((one) => one.name === copy.name && roleOf(one) === "in-use"))
         return false;
       const isWritten = isUsed && copy.nodeId === last?.nodeId && written.includes(copy.name);
       if (!isWritten && !hasImageFiles(copy)) return false;
-      // A claim outlasts the mount, for a rollback. The replica may have moved with its named volumes since.
+      // A claim stays after the mount is gone, for a rollback. If no task shows the mount, ignore a copy that is away from
+      // the replica's named volumes.
       return (
         mountsImageVolume(tasks, copy.name) ?? (homes.length === 0 || homes.includes(copy.nodeId))
       );
@@ -316,7 +323,7 @@ export class Locator {
     const last = lastStarted(tasks);
     if (last && (this.#hasUnrecordedFiles(tasks) || this.#mayHaveSavedFiles(last)))
       return { ...latestOf([{ nodeId: last.nodeId, hostname: "" }], "task"), hasFiles: true };
-    // Without a record, nothing could end a wait for a node that was removed.
+    // Anonymous volumes have no record, so ignore those on a removed node: nothing could end the wait.
     const isAnonymous = last && hasAnonymousFiles(last) && this.#lookup.node(last.nodeId);
     if (last && (isAnonymous || unrecordedImageVolumes(last).length > 0)) {
       const names = writtenImageVolumesOf(last, this.#lookup.node);
@@ -354,8 +361,8 @@ export class Locator {
     const isCommon = (this.#sharedData ??= sharedDataOf(this.#service, this.#lookup)).includes(
       source,
     );
-    // Other replicas that share one name have independent data under it. One that has a copy, or has left one, must
-    // not be offered another.
+    // Replicas that use one volume name without sharing data each have their own copy. A replica that has a copy, or has
+    // left one, must not be offered another.
     const isOfOneReplica = isPerSlot(source) || isImageVolume(source);
     const isShared = !isCommon && !isOfOneReplica && slotCount(this.#service) > 1;
     const joined = isCommon && !own ? this.#ofFirstReplica(source, task) : undefined;
@@ -384,7 +391,10 @@ export class Locator {
     };
   }
 
-  /** Whether a node is about to confirm the records. One that is down confirms nothing, and is waited for or left like any other. */
+  /**
+   * Whether a node is about to confirm the volume's records. A node that is down cannot, so the usual policy for a lost
+   * node applies to it.
+   */
   #isAboutToBeConfirmed(source: string, task: Task, own: VolumeCopy | undefined): boolean {
     const { node } = this.#lookup;
     const host = own && node(own.nodeId);
@@ -401,7 +411,10 @@ export class Locator {
     return isOpen && (!own || awaitsComparison(own));
   }
 
-  /** The copy of the service's lowest slot that has one. It may be deleted: a new replica then waits as that one does. */
+  /**
+   * The copy of the service's lowest slot that has one, for new replicas to join. If it is deleted, they wait as that
+   * slot does.
+   */
   #ofFirstReplica(name: string, task: Task): VolumeCopy | undefined {
     if (this.#joined.has(name)) return this.#joined.get(name);
     const { service } = replicaOfTask(task);
@@ -431,7 +444,7 @@ export class Locator {
     );
   }
 
-  /** A replacement for `own`: a copy that a user has put there, or that the services sharing `own` have moved to. */
+  /** The copies that can replace `own`: one that a user has prepared, or one that the services sharing `own` have moved to. */
   #inPlaceOf(own: VolumeCopy, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
     const isRelated = (copy: VolumeCopy): boolean =>
       copy.claims.length === 0 || activeClaims(copy).some((claim) => claimOf(own, claim));
@@ -439,15 +452,16 @@ export class Locator {
   }
 
   #forNewReplica(filled: readonly VolumeCopy[], { service }: Replica): readonly VolumeCopy[] {
-    // Services that constraints keep apart have independent data under one name.
+    // Exclude another service's copy on a node that this service's constraints forbid: that is separate data under the
+    // same name.
     const isOthers = (copy: VolumeCopy): boolean =>
       liveClaims(copy, this.#lookup).some((claim) => claim.service !== service);
-    // It is unknown whether the constraints would allow a node that was removed.
+    // A copy on a removed node is not excluded, since it is unknown whether the constraints would allow that node.
     const isApart = (copy: VolumeCopy): boolean =>
       this.#lookup.node(copy.nodeId) !== undefined && !this.#fits(copy) && isOthers(copy);
     const meant = filled.filter((copy) => !isApart(copy));
     const found = preferring(meant, (copy) => this.#fits(copy));
-    // The replicas of one service also have independent data, and their copies are interchangeable.
+    // If all copies belong to the replicas of one service, they are interchangeable: take the one that was used last.
     const isOfReplicas = (found[0]?.claims ?? []).some((first) =>
       found.every((copy) => activeClaims(copy).some((claim) => claim.service === first.service)),
     );
@@ -458,7 +472,7 @@ export class Locator {
   /** Slots without a copy take, in order, the copies that no replica of the service uses. */
   #oneOfFree(source: string, task: Task): readonly VolumeCopy[] {
     const { service } = replicaOfTask(task);
-    // A copy on a node that was removed comes last. Its slot then waits for it, or reports that it has left it.
+    // Copies on removed nodes come last. A slot that gets one waits for it, or reports that it started without it.
     const isRemoved = ({ nodeId }: VolumeCopy): boolean => !this.#lookup.node(nodeId);
     const free =
       this.#free.get(source) ??

@@ -37,21 +37,21 @@ export function asksToSpread(
   );
 }
 
-/** By its spec alone, the volumes and directories of a replica in Compose mode that have the same name in every replica. */
+/** The volumes and directories that have the same name in every replica of a Compose-mode service, judged by the spec alone. */
 export function commonSourcesOf({ serviceAnnotations, slot, spec }: Task): readonly string[] {
   if (slot === 0 || serviceAnnotations?.labels[COMPOSE_LABEL] !== "true") return NONE;
   const { volumes, directories } = storageOf(spec);
   return [...volumes, ...directories].filter((source) => !source.includes("{{"));
 }
 
-/** A quick check: {@link sharingOf} has nothing for a task that fails it. */
+/** A quick test: if it is false, {@link sharingOf} finds nothing for the task. */
 export function mayShareData(task: Task): boolean {
   return commonSourcesOf(task).length > 0 && !asksToSpread(task, task.endpoint?.spec);
 }
 
 /**
- * The {@link commonSourcesOf} that are meant to keep the task on one node with the other replicas: those that no file server has.
- * A read-only volume counts too, since whatever has filled it did so on one node.
+ * The {@link commonSourcesOf} that should keep the task on one node with the other replicas: those that are not on a
+ * file server. A read-only volume counts too, since it was filled on one node only.
  */
 function intendedSourcesOf(
   task: Task,
@@ -70,7 +70,7 @@ function intendedSourcesOf(
   );
 }
 
-/** The {@link intendedSourcesOf} the service's replicas, however many it has at present. */
+/** {@link intendedSourcesOf} for the service's replicas, regardless of their current number. */
 export function intendedDataOf(service: Service, lookup: VolumeLookup): readonly string[] {
   const { spec } = service;
   if (spec?.mode !== "replicated" && spec?.mode !== "replicatedJob") return NONE;
@@ -80,7 +80,10 @@ export function intendedDataOf(service: Service, lookup: VolumeLookup): readonly
 
 type ReplicaCopy = Pick<ReplicaDirectory, "slot" | "nodeId">;
 
-/** Where the replicas of the task's service have `sources`, also those that were scaled away; empty if they have one copy of each. */
+/**
+ * The nodes on which the service's replicas, including scaled-away ones, have separate copies of `sources`. Empty if
+ * they share one copy of each.
+ */
 function separateCopiesIn(
   sources: readonly string[],
   task: Task,
@@ -96,7 +99,7 @@ function separateCopiesIn(
       .map(({ nodeId, claims }) =>
         claims.filter((one) => isOwn(one) && one.slot > 0).map((one) => ({ ...one, nodeId })),
       );
-    // Replicas that share a copy leave it one by one, which does not divide them.
+    // Ignore a copy that some replica has left: replicas that share one move one at a time, which is not a lasting split.
     const kept = used.filter(
       (claims) => claims.length > 0 && !claims.some(({ hasLeft }) => hasLeft),
     );
@@ -104,14 +107,17 @@ function separateCopiesIn(
   });
 }
 
-/** The copies of replicas that are meant to share one, but were spread earlier. Only a user joins them: a program may allow one writer. */
+/**
+ * The separate copies of replicas that should share one, but were spread earlier. Only a user may merge them, since the
+ * program may allow only one writer.
+ */
 export function separateCopiesOf(service: Service, lookup: VolumeLookup): readonly ReplicaCopy[] {
   const sources = intendedDataOf(service, lookup);
   return sources.length > 0 ? separateCopiesIn(sources, replicaOf(service, 1), lookup) : [];
 }
 
 export interface Sharing {
-  /** What keeps the task on one node with the other replicas. */
+  /** The volumes and directories that keep the task on one node with the other replicas. */
   readonly sources: readonly string[];
   /** See {@link separateCopiesOf}. If there are any, there are no `sources`. */
   readonly separate: readonly ReplicaCopy[];

@@ -1,6 +1,6 @@
 /**
- * Where a slot has written to its bind mounts. Each task hands that list on to its successor (`origin.writtenNodes`). The
- * first task of a service begins it with the node in the directory's record.
+ * Tracks the nodes on which a slot has written to its bind mounts. Each task passes that list to its successor
+ * (`origin.writtenNodes`). A service's first task starts the list with the node in the directory's record.
  */
 import { reportOn, storageAt, type PathLookup } from "./bind-sources.ts";
 import { nodeFits } from "../constraint.ts";
@@ -31,7 +31,7 @@ export function lastWithDirectories(service: Service, tasks: readonly Task[]): T
   if (directories.length === 0) return undefined;
   const shows = (task: Task): boolean =>
     task.slot !== 0 &&
-    // A successor knows only what had happened before it was created, so it counts once it has taken over.
+    // A task that has not started counts only once its predecessor has stopped, since its list dates from its creation.
     (hasStarted(task) ||
       (directoriesBefore(task) !== undefined && !tasks.some((one) => precedes(one, task)))) &&
     !(isStandIn(task) && !hasStarted(task)) &&
@@ -60,7 +60,7 @@ export function writtenNodesOf(
   const nodes = hasWritten ? withNode(before, last.nodeId, volumes) : before;
   const isOnNode = ({ nodeId }: LeftVolumes): boolean =>
     storageAt({ ...last, nodeId }, volumes, service.spec?.task).directories.length > 0;
-  // The replicas that it shares the directories with may have moved since the slot was scaled away.
+  // While the slot was scaled away, the replicas that share its directories may have moved: follow the directory's record.
   const isAway = tasks.every(({ desiredState }) => desiredState === TaskState.REMOVE);
   const moved = isAway && !hasOneTask(service) ? recordedNodeOf(service, volumes) : undefined;
   return (moved ? withNode(nodes, moved.nodeId, volumes) : nodes).filter(isOnNode);
@@ -82,7 +82,7 @@ export function recordedNodeOfSlot(
     : recordedNodeOf(service, volumes);
 }
 
-/** The node on which an earlier service or another replica has left the data of a service with one node, if any. */
+/** For a single-node service: the node on which an earlier service or another replica left data in its directories, if any. */
 function recordedNodeOf(service: Service, volumes: VolumeLookup): LeftVolumes | undefined {
   if (storageOf(service.spec?.task).directories.length === 0 || !hasOneNode(service, volumes))
     return undefined;
@@ -99,7 +99,8 @@ export function recordedNodeAt(
   for (const path of paths) {
     const recorded = volumes.directory(path)?.node;
     const host = volumes.node(recorded?.nodeId ?? "");
-    // A user may have deleted the files, or means another node's directory of that name.
+    // Ignore the record if its node reports no files, or if the constraints exclude that node, which suggests another
+    // directory of that name.
     const isEmpty =
       (reportOn(host, path)?.state ?? BindSourceState.FILLED) !== BindSourceState.FILLED;
     const isExcluded = host !== undefined && !nodeFits(host, task?.placement?.constraints ?? []);
@@ -108,7 +109,7 @@ export function recordedNodeAt(
   return undefined;
 }
 
-/** The list with that node as the latest. */
+/** The list with `nodeId` moved or added to its end. */
 export function withNode(
   nodes: readonly LeftVolumes[],
   nodeId: string,
@@ -122,7 +123,10 @@ export function withNode(
   return all.length > WRITTEN_NODES_MAX ? all.toSpliced(1, 1) : all;
 }
 
-/** The node from whose own disk a user would have to copy `path` for the task, whose service need not be stored. */
+/**
+ * The node whose local disk has the task's data at `path`, from which a user would have to copy it. The service need
+ * not be stored yet.
+ */
 export function nodeToCopyFrom(
   path: string,
   task: Task,

@@ -18,7 +18,7 @@ export function remembersNodes(service: Service | undefined): boolean {
 /** The node with the slot's data after `task`; empty if the task does not show it. */
 function nodeWithData(task: Task, sticky: boolean): string {
   const { nodeId, volumeNodeId, status, spec, origin } = task;
-  // A stand-in that has not taken over may never do so.
+  // A provisional replacement for a task on an unreachable node does not count, since it may never take over.
   if (isStandIn(task)) return "";
   if (sticky) {
     const isUnused = status?.state === TaskState.REJECTED && !status.container;
@@ -28,7 +28,7 @@ function nodeWithData(task: Task, sticky: boolean): string {
   return hasStarted(task) ? nodeId : volumeNodeId || (origin?.leftVolumes?.nodeId ?? "");
 }
 
-/** The latest task of a slot that shows where its data is, and that node. It may have been removed. */
+/** The latest task of a slot that shows where the slot's data is, and that node, which may have been removed. */
 export function lastWithData(
   service: Service | undefined,
   tasks: readonly Task[],

@@ -1,4 +1,7 @@
-/** What the orchestrator has noted on a task about its replica's data, when it bound the task (`binding.ts`). */
+/**
+ * Reads the fields about its replica's data that the orchestrator stored in a task when it bound the task to a node
+ * (`binding.ts`).
+ */
 import { VolumeWait, type LeftVolumes, type Task } from "../../proto/generated.ts";
 import { neededVolumes } from "./task-storage.ts";
 
@@ -17,7 +20,7 @@ export function leftVolumesOf({ nodeId, volumeNodeId, origin, spec }: Task): Lef
   return left && left.nodeId !== nodeId ? left : null;
 }
 
-/** The task after a user has chosen the volumes on its node. */
+/** The task without its record of left-behind volumes, for after a user has chosen the copies on its node. */
 export function withoutLeftVolumes(task: Task): Task {
   const origin = task.origin && { ...task.origin, leftVolumes: null };
   return { ...task, volumeNodeId: task.nodeId, origin };

@@ -19,7 +19,7 @@ export interface Storage {
   readonly volumes: readonly string[];
   /** Those of `volumes` that are mounted only where files are temporary or logs. A replica can start without them. */
   readonly disposable: readonly string[];
-  /** Whether the node has files that the replica needs: in a directory, or in a volume that is not disposable. */
+  /** Whether the data binds the replica to its node: there is a directory, or a volume that is not disposable. */
   readonly holdsReplica: boolean;
   /** The sources of the writable bind mounts with data on the node. */
   readonly directories: readonly string[];
@@ -27,11 +27,11 @@ export interface Storage {
   readonly shared: readonly string[];
   /** The sources of all writable mounts with data. */
   readonly written: readonly string[];
-  /** The paths on the node that those refer to, also through a volume's options. */
+  /** The paths on the node that `written` refers to, including those in a volume's driver options. */
   readonly writtenPaths: readonly string[];
   /** Whether a second task with this storage could damage the data. */
   readonly isWritable: boolean;
-  /** Whether it has storage, or an anonymous volume, which ends with the task. */
+  /** Whether the task has any storage, including an anonymous volume, which ends with the task. */
   readonly isStateful: boolean;
 }
 
@@ -146,8 +146,8 @@ function describe(spec: TaskSpec, site: Site): Storage {
 const described = new WeakMap<TaskSpec, Storage>();
 
 /**
- * The storage of a task with `spec`. Without a `site`, whatever the spec does not show to be shared counts as being on the
- * node. That is the safe mistake: the task waits for its node, and does not start without its data.
+ * The storage of a task with `spec`. Without a `site`, all storage counts as local unless the spec shows that it is
+ * shared. That is the safe error: the task waits for its node, rather than starting without its data.
  */
 export function storageOf(spec: MaybeSpec, site?: Site): Storage {
   if (!spec || taskMounts(spec).length === 0) return NO_STORAGE;
@@ -157,7 +157,10 @@ export function storageOf(spec: MaybeSpec, site?: Site): Storage {
   return storage;
 }
 
-/** The spec of an earlier task with what `current` declares to be data. That task has written it just as well. */
+/**
+ * An earlier task's spec, plus the mount targets that `current` declares to be data, since that task has written to
+ * them too.
+ */
 export function withDataTargets(spec: TaskSpec | null, current: MaybeSpec): TaskSpec | null {
   const declared = current?.dataTargets ?? [];
   if (!spec || declared.every((target) => spec.dataTargets.includes(target))) return spec;
@@ -169,7 +172,10 @@ export function hasLocalVolume(spec: MaybeSpec): boolean {
   return storageOf(spec).volumes.length > 0;
 }
 
-/** The sources of the spec's named local volumes that are not disposable. Only these are worth a wait, an alarm or a backup that nobody asked for. */
+/**
+ * The sources of the spec's named local volumes that are not disposable. Only these cause a wait, a finding or a
+ * default backup.
+ */
 export function neededVolumes(spec: MaybeSpec): readonly string[] {
   const { volumes, disposable } = storageOf(spec);
   return volumes.filter((source) => !disposable.includes(source));

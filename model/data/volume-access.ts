@@ -6,9 +6,9 @@ import { namesCopy } from "./volume-copies.ts";
 import { volumeRuntime } from "./volume-mounts.ts";
 import { isShared, ownerOf } from "../owner.ts";
 
-/** On a local volume. Unlike a name, the id does not pass to a later team. */
+/** The label of a local volume with its team's ID. Unlike a team's name, the ID is never reused by a later team. */
 export const TEAM_ID_LABEL = "skep.team-id";
-/** In a record: no team owns the copy, whatever its labels say. */
+/** As a record's `teamId`: no team owns the copy, whatever its labels say. */
 export const NO_TEAM = "-";
 
 type Mounter = Pick<Task, "spec" | "volumeAccess">;
@@ -21,17 +21,20 @@ export function mountKey(spec: Task["spec"], { type, source, readOnly, volume }:
   return JSON.stringify([volumeRuntime(spec), type, source, readOnly, volume?.subpath ?? ""]);
 }
 
-/** Undefined for a mount that an admin has added. */
+/** The restrictions on a mount of the task. Undefined for a mount that an admin has added, which has none. */
 export function guardOf({ spec, volumeAccess }: Mounter, mount: Mount): MountGuard | undefined {
   return volumeAccess?.guards.find(({ key }) => key === mountKey(spec, mount));
 }
 
-/** A volume that binds a directory or device is the node's, and never a team's. */
+/** Whether the team owns the volume. One that binds a directory or device belongs to its node, never to a team. */
 export function isOwnedBy(copy: VolumeFacts | null | undefined, teamId: string): boolean {
   return teamId !== "" && copy?.teamId === teamId && !copy.isBound;
 }
 
-/** Whether the record tells whose the volume is, or was until it was deleted. It does not before the node has reported a new volume. */
+/**
+ * Whether the record shows who owns the volume, or did before its deletion. For a new volume, it does only once the
+ * node has reported it.
+ */
 export function hasRecordedOwner({ isPresent, teamId }: VolumeCopy): boolean {
   return isPresent || teamId !== "";
 }
@@ -40,7 +43,7 @@ export function hasKnownOwner(copy: VolumeCopy): boolean {
   return !isDeleted(copy) && hasRecordedOwner(copy);
 }
 
-/** The refusal of a volume that is not the team's. It does not tell whose it is. */
+/** The error for a volume that the team does not own. It does not reveal the owner. */
 export function foreignVolumeText(name: string, team: string): string {
   return `volume ${name} does not belong to team ${team}: use another name, or ask an admin to add the mount`;
 }
@@ -52,13 +55,13 @@ export function mountRefusal(task: Mounter, mount: Mount, volume: VolumeFacts): 
   if (!guard) return "";
   if (volume.isBound)
     return `volume ${name} refers to a directory or device of its node, so only an admin may mount it: use another name`;
-  // A node writes there as root, and relies on nobody else changing it meanwhile.
+  // The node fills an incoming volume as root, and relies on nobody else changing it meanwhile.
   if (isIncomingName(name))
     return `volume ${name} is one that moves and restores fill, so only an admin may mount it: use another name`;
   const { team = "", teamId = "" } = task.volumeAccess ?? {};
   if (!guard.isByMember || team === "") return "";
   const isAllowed = isOwnedBy(volume, teamId) || volume.isShared;
-  // Moves and restores fill the volumes with derived names.
+  // A member may not mount a volume with a derived name, which moves and restores use for incoming or replaced data.
   return isAllowed && originalName(name) === name ? "" : foreignVolumeText(name, team);
 }
 
@@ -68,7 +71,10 @@ export function mayMountCluster(task: Mounter, mount: Mount, { spec }: Volume): 
   return ownerOf(spec) === team || isShared(spec);
 }
 
-/** Whether `source` resolves to the copy for some slot of the task's service. Such a slot appears in the copy's name. */
+/**
+ * Whether `source` resolves to the copy for some slot of the task's service. The candidate slots are the numbers in the
+ * copy's name.
+ */
 export function resolvesTo(source: string, task: Task, copy: VolumeCopy): boolean {
   const slots = [task.slot, ...(copy.name.match(/\d+/g) ?? []).map(Number)];
   return slots.some((slot) =>

@@ -1,4 +1,7 @@
-/** The records of local volumes, one for each copy (docs/decisions/0026-volume-records.md). */
+/**
+ * Queries on the records of local volumes (docs/decisions/0026-volume-records.md). A record describes a "copy": one
+ * volume on one node. Its "claims" name the replicas that use the copy, or have left it.
+ */
 import {
   type Directory,
   type Node,
@@ -26,11 +29,11 @@ export interface VolumeLookup {
   readonly filledImageCopies: (owner: string) => Iterable<VolumeCopy>;
   /** The services whose spec or image may mount the volume. */
   readonly mounting: (volume: VolumeName) => readonly Service[];
-  /** The services that nodes report on this path for. */
+  /** The services that have this path as a bind source. */
   readonly binding: (path: string) => Iterable<Service>;
-  /** The same for the paths below this one. */
+  /** The services that have a bind source below this path. */
   readonly bindingBelow: (path: string) => Iterable<Service>;
-  /** The services of that stack which keep to one machine. */
+  /** The services of that stack which are confined to one node together. */
   readonly machineGroup: (stack: string) => Iterable<Service>;
   readonly directory: (path: string) => Directory | undefined;
   /** The paths of the recorded directories within this one that are on a node's own disk. */
@@ -42,7 +45,7 @@ export interface VolumeLookup {
   readonly node: (id: string) => Node | undefined;
 }
 
-/** What all copies of a volume have in common. */
+/** The key that all copies of a volume share. */
 export function volumeKey({ runtime, name }: VolumeName): string {
   return `${runtime}/${name}`;
 }
@@ -159,7 +162,10 @@ export function sameVolumesAs(copy: VolumeCopy, lookup: VolumeLookup): readonly 
     .filter((one) => one.instanceId === instanceId && one.nodeId !== nodeId);
 }
 
-/** The record of the same volume on a node that is not lost, if the copy's own node is. After a restore, that may be only silent for minutes. */
+/**
+ * The record of the same volume under its machine's new node, if the machine has rejoined. The old node may be merely
+ * unreachable: after a restore of the swarm, it takes minutes to count as lost.
+ */
 export function laterSelf(copy: VolumeCopy, lookup: VolumeLookup): VolumeCopy | undefined {
   const own = lookup.node(copy.nodeId);
   if (!isSilent(own)) return undefined;

@@ -1,4 +1,7 @@
-/** The generations of a copy of a volume show whether its disk or its record has gone back in time. */
+/**
+ * A copy's generation rises with each start, move and restore, and is noted both on its disk and in its record.
+ * Comparing the two shows whether either was rolled back to a snapshot.
+ */
 import {
   type Cluster,
   type NodeVolume,
@@ -16,10 +19,10 @@ import {
 import { volumesOf } from "./volume-mounts.ts";
 import { hasWaitPolicy } from "./volume-policy.ts";
 
-/** No disk has it. */
+/** A sentinel generation that no disk reaches. It makes the node reject the task. */
 const UNREACHABLE = Number.MAX_SAFE_INTEGER;
 
-/** The generation of a volume with these notes. */
+/** The highest generation recorded on a volume's disk. */
 export function highestOf(generations: NodeVolume["generations"]): number {
   return Math.max(0, ...Object.values(generations));
 }
@@ -30,7 +33,7 @@ type Check = "refuse" | "compare" | "none";
 /** @param waits whether the policy `wait` applies */
 function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: boolean): Check {
   const replica = replicaOfTask(task);
-  // The task may have been sent here because of a record that has since turned out to be wrong.
+  // The task is older than the record's last change, so it may have been placed by a record that has proved wrong.
   const isStale = (task.meta?.createdAtMs ?? 0) < (copy.meta?.updatedAtMs ?? 0);
   // Without another copy, the policy `start-empty` starts the replica on whatever is there.
   const takesAny = !waits && lookup.copies(copy).length === 1;
@@ -54,11 +57,11 @@ function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: bool
 }
 
 /**
- * By name, the generation that each volume of the task must have, or its node does not prepare it. The leader learns only
- * with a heartbeat that a disk was put back to a snapshot, and may have sent a task by then. So it sends the generation of
- * each copy that the replica has claimed, unless the replica would start there anyway: under `start-empty`, on the
- * volume's only copy. If the record itself says that the task should not start there, it sends a generation that no disk
- * has, since nodes know no other way to refuse. The task's successor is then bound by the corrected records.
+ * The minimum generation of each of the task's volumes, by name. The node rejects the task if a disk has less. The
+ * leader learns of a rolled-back disk only from a heartbeat, possibly after it has sent the task. So it includes each
+ * copy that the replica has claimed, except a volume's only copy under `start-empty`. If the record itself forbids the
+ * start, it sends {@link UNREACHABLE}, the only way to make a node refuse. The task's successor is then placed by the
+ * corrected records.
  */
 export function expectedGenerations(
   task: Task,
@@ -73,7 +76,8 @@ export function expectedGenerations(
     if (!copy || !claimOf(copy, replicaOfTask(task)) || isDisposableFor(task, copy, lookup))
       continue;
     const check = checkOf(copy, task, lookup, hasWaitPolicy(service?.spec, cluster));
-    // A user may have deleted the volume together with the service, and then created the service again.
+    // Do not compare a generation from before the service was created: a user may have deleted the volume with an earlier
+    // service of that name.
     const knownAtMs = Math.max(copy.lastUsedAtMs, copy.meta?.createdAtMs ?? 0);
     const isKnown = copy.generation > 0 && knownAtMs >= (service?.meta?.createdAtMs ?? 0);
     if (check === "refuse") expected[copy.name] = UNREACHABLE;
@@ -82,7 +86,10 @@ export function expectedGenerations(
   return expected;
 }
 
-/** The generation for a copy that is filled at `version`. Other copies are ahead of the versions if the state has gone back. */
+/**
+ * The generation for a copy that is filled at store `version`. It exceeds those of all `copies`, which may be above
+ * `version` after a rollback of the state.
+ */
 export function generationAbove(copies: Iterable<VolumeCopy>, version: number): number {
   return [...copies].reduce(
     (highest, { generation }) => Math.max(highest, generation + 1),

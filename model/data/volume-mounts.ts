@@ -11,7 +11,7 @@ export function volumeSources(spec: TaskSpec | null | undefined): readonly strin
   return storageOf(spec).volumes;
 }
 
-/** The same, and the volumes that the task's files have once they are changed. */
+/** Like {@link volumeSources}, plus the volumes that the task's mounted files get once they are changed. */
 export function possibleSources(task: Task): readonly string[] {
   const files = fileVolumeNames(task);
   return files.length === 0 ? volumeSources(task.spec) : [...volumeSources(task.spec), ...files];
@@ -25,7 +25,7 @@ export function isPerNode(source: string): boolean {
   return source.includes(".Node.");
 }
 
-/** Whether a template may expand to that name: the text before its first and after its last action must match. */
+/** Whether a template may expand to that name: the text before its first `{{` and after its last `}}` must match. */
 export function mayExpandTo(source: string, name: string): boolean {
   const first = source.indexOf("{{");
   if (first < 0) return false;

@@ -41,8 +41,8 @@ export function hasWaitPolicy(
 }
 
 /**
- * The policy that services without a setting of their own can rely on. The leader applies its own default, and the outage
- * of a node can itself elect any other manager, so the default is `wait` only if every manager describes it so.
+ * The policy that services without their own setting can rely on. Each leader applies its own default, and a node's
+ * outage can elect any manager. So the default counts as `wait` only if every manager reports that.
  */
 export function policyInForce({ spec }: Cluster, nodes: readonly Node[]): "wait" | "start-empty" {
   if (spec?.volumePolicy === VolumePolicy.WAIT) return "wait";

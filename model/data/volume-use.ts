@@ -14,13 +14,16 @@ export function hasStarted({ status }: Task): boolean {
   return state === TaskState.FAILED || (state > TaskState.RUNNING && Boolean(container));
 }
 
-/** Whether the task was meant to start without its replica's data, but failed to start. */
+/** Whether the task was placed away from its replica's data, but never ran, so that no data was left behind. */
 export function hasLeftInVain(task: Task): boolean {
   const isBoundHere = task.volumeNodeId === task.nodeId;
   return task.status?.neverRan === true && !isBoundHere && leftVolumesOf(task) !== null;
 }
 
-/** What the records should include by now. A stand-in counts only once it has taken over, or never will. */
+/**
+ * The stage of the task's volume use that the records should include by now. A provisional replacement task counts only
+ * once it has taken over, or been given up.
+ */
 export function volumeUseOf(task: Task): VolumeUse {
   if (task.nodeId === "" || volumeSources(task.spec).length === 0) return VolumeUse.NONE;
   if (hasEnded(task)) return VolumeUse.ENDED;
@@ -29,7 +32,7 @@ export function volumeUseOf(task: Task): VolumeUse {
   return hasStarted(task) ? VolumeUse.STARTED : VolumeUse.ASSIGNED;
 }
 
-/** Whether the change of a task is that the records include more of it. */
+/** Whether this update of a task records a further stage of its volume use. */
 export function wasJustRecorded(old: Task, task: Task): boolean {
   return old.volumeUse !== task.volumeUse;
 }
