@@ -1,14 +1,17 @@
-/** Tells the leader that work on volumes advances although it sends nothing, so that slow work is not taken for work that hangs. */
+/**
+ * Reports to the leader that work on volumes is progressing while it produces no output, so that slow work is not
+ * mistaken for a hang.
+ */
 import { ancestorsOf } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { AccessOutput } from "../../proto/generated.ts";
 import { processTree, textOf } from "../runtime/proc.ts";
 
 const REPORT_EVERY_MS = 5_000;
-/** A smaller decrease of the unwritten pages is noise from other programs. */
+/** A smaller decrease of the kernel's dirty pages is noise from other programs. */
 const FLUSHED_KB_MIN = 1_024;
 
-/** By the signal of the leader's request. */
+/** The activity of each request from the leader, by the request's signal. */
 const activities = new WeakMap<AbortSignal, Activity>();
 
 /** The CPU time of a process, and the bytes that it has read and written. */
@@ -39,7 +42,10 @@ export class Activity {
     this.#steps++;
   }
 
-  /** A process that waits for a sync does nothing. Until the result is disposed, each new low of the unwritten pages is a step. */
+  /**
+   * Call this during a sync, in which a process shows no CPU time or I/O. Until disposal, each new minimum of the
+   * kernel's dirty pages counts as progress.
+   */
   flushing(): Disposable {
     this.#flushes++;
     this.#lowestUnwrittenKb = Infinity;
@@ -64,7 +70,7 @@ export class Activity {
   }
 }
 
-/** The activity of the request that `signal` belongs to, if the leader follows it. */
+/** The activity of the request that `signal` belongs to, if the leader has asked for activity reports. */
 export function activityOf(signal: AbortSignal): Activity | undefined {
   for (const one of ancestorsOf(signal)) if (activities.has(one)) return activities.get(one);
   return undefined;
@@ -95,7 +101,7 @@ export async function* withActivity(
     }
   } finally {
     const closed = iterator.return?.();
-    // Work that is under way may hang, and ends only after that.
+    // Do not await the close while `next` is pending: the close waits for that work, which may hang.
     if (next) closed?.catch(() => {});
     else await closed;
   }

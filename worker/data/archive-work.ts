@@ -1,4 +1,7 @@
-/** Makes and verifies the archives of direct transfers. For one that it relays, the leader does this itself. */
+/**
+ * Packs and verifies backup archives for direct transfers between nodes. When the leader relays an archive, it does
+ * this itself.
+ */
 import { Readable } from "node:stream";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { sealedWithKey } from "../../contract/sealed-stream.ts";

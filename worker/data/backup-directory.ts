@@ -1,4 +1,7 @@
-/** What archives and trees have in common: their IDs, the facts that are stored beside them, and the room that they leave. */
+/**
+ * What backup archives and incremental backups (trees) have in common: their IDs, the metadata ("facts") stored beside
+ * them, and the disk space that they leave free.
+ */
 import { join } from "node:path";
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { isErrnoException } from "../../lib/errno.ts";
@@ -33,7 +36,10 @@ const FACTS = [
 
 export type Facts = Readonly<Record<string, unknown>>;
 
-/** @param isShared whether the Raft log or tasks need the disk too */
+/**
+ * The bytes that must stay free on a disk.
+ * @param isShared whether the Raft log or tasks use the disk too
+ */
 export function reserveOf(diskBytes: number, isShared: boolean): number {
   const share = diskBytes * RESERVE.share;
   return isShared
@@ -74,12 +80,12 @@ export function factsOf(backup: StoredBackup): Facts {
   return Object.fromEntries(FACTS.map((key) => [key, backup[key]]));
 }
 
-/** Empty if the file is missing or damaged. */
+/** Reads a backup's metadata. Empty if the file is missing or damaged. */
 export async function readFacts(path: string): Promise<Facts> {
   return (await readJson<Facts>(path, {}, readFile).catch(onDamagedFile(undefined))) ?? {};
 }
 
-/** A fact that is missing, or has the wrong type, gets its default. */
+/** A backup from its stored metadata. A field that is missing, or has the wrong type, gets its default. */
 export function backupFrom(id: string, facts: Facts): StoredBackup {
   const empty = make("StoredBackup", { id });
   const known = FACTS.filter((key) => typeof facts[key] === typeof empty[key]);
@@ -94,7 +100,7 @@ export function backupFrom(id: string, facts: Facts): StoredBackup {
 
 const INODES_RESERVED_MAX = 100_000;
 
-/** How many of a disk's `inodes` must stay free. Small files use them up long before its bytes. */
+/** How many of a disk's `inodes` must stay free. Small files exhaust the inodes long before the space. */
 export function inodeReserveOf(inodes: number): number {
   return Math.min(Math.floor(inodes / 10), INODES_RESERVED_MAX);
 }

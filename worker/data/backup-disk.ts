@@ -1,6 +1,7 @@
 /**
- * The calls on a backup directory, which may be on a file server that hangs. A call that hangs keeps one of the four threads
- * that Node.js has for all files, including the Raft log or the lists of the data process. So these calls get only two, and none of them is synchronous.
+ * File system calls on a backup directory, which may be on a file server that hangs. A hanging call blocks one of
+ * Node.js's four I/O threads, which the Raft log and all other files need too. So these calls use at most two threads,
+ * and none is synchronous.
  */
 import { createReadStream } from "node:fs";
 import fs from "node:fs/promises";
@@ -16,10 +17,10 @@ const THREADS = 2;
 /** When all threads have been taken for this long, further calls fail instead of piling up. */
 const HUNG_MS = 60_000;
 
-/** One for the process, like its threads. */
+/** Global, because the thread pool belongs to the whole process. */
 const threads = new Limit(THREADS);
 const { signal: NEVER } = new AbortController();
-/** The calls that run, with the awake times of their starts. */
+/** The running calls with their start times, on a clock that excludes suspensions. */
 const running = new Set<{ readonly sinceMs: number }>();
 
 /** Runs `call`, which must have at most one request to the disk under way, and must not call this function. */
@@ -34,11 +35,11 @@ export async function onDisk<T>(call: () => Promise<T>): Promise<T> {
   }, NEVER);
 }
 
-/** The right to one thread, for a long function that gives it up whenever it waits for something other than the disk. */
+/** One of the two thread slots, for a long function that releases it whenever it waits for something other than the disk. */
 export class DiskTurn implements Disposable {
   #release: () => void = () => {};
 
-  /** Gives up the present turn, if any, and waits for the next. */
+  /** Releases the slot if it is held, and waits to get one again. */
   take(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.release();

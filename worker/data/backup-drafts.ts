@@ -1,13 +1,13 @@
-/** Where archives and trees wait, unlisted, until the leader knows that their set is consistent. */
+/** Drafts: new backups, which are not listed until the leader has verified that their backup set is consistent. */
 import { dirname, join } from "node:path";
 import { sha256Hex } from "../../lib/sha256.ts";
 import { checked, orElse } from "./backup-directory.ts";
 import { lstat, readdir } from "./backup-disk.ts";
 import { removeAll } from "./tool.ts";
 
-/** Has the drafts, and the trees that are being removed. */
+/** The directory for drafts, and for incremental backups that are being deleted. */
 export const UNFINISHED = ".unfinished";
-/** The draft of a volume that is backed up no more is removed after this time without a change. */
+/** A draft that has not changed for this long is deleted, in case its volume is never backed up again. */
 const DRAFT_MS_MAX = 7 * 86_400_000;
 
 /** What the name of a draft of backup `id` begins with: a digest of the replica and the volume. */
@@ -15,7 +15,10 @@ export function draftPrefixOf(id: string): string {
   return sha256Hex(dirname(checked(id))).slice(0, 16);
 }
 
-/** The leader makes one backup of a volume at a time, so any draft of the volume of `id` was left by a failure. */
+/**
+ * Deletes the drafts of the volume of `id`, old drafts and unfinished deletions. The leader backs up a volume only once
+ * at a time, so an existing draft is from a failure.
+ */
 export async function removeLeftovers(
   root: string,
   id: string,

@@ -54,7 +54,7 @@ export interface BackupFilesOptions {
 
 const archiveIn = (dir: string, id: string): string => join(dir, ARCHIVES, id);
 const indexIn = (dir: string, id: string): string => join(dir, INDEX, `${id}.json`);
-/** Takes the place of the ID in the paths of a draft. */
+/** The name of a backup's draft, which replaces its ID in paths. */
 const draftOf = (id: string): string =>
   join(UNFINISHED, draftPrefixOf(id), `${basename(id)}.draft`);
 
@@ -126,7 +126,7 @@ export class BackupFiles implements BackupStore {
   async #mustHaveInodes(count: number): Promise<void> {
     const { files, ffree } = await statfs(this.dir);
     const reserve = inodeReserveOf(files);
-    // A file system without a limit reports none.
+    // A file system without an inode limit reports zero inodes.
     if (files === 0 || ffree >= count + reserve) return;
     const needs = count > 0 ? `it needs ${count} inodes, ` : "";
     const text = `${this.dir} has no room for the backup: ${needs}${ffree} inodes are free, and ${reserve} must stay free. Remove some files, or give swarmd a --backup-dir on another disk`;
@@ -161,15 +161,15 @@ export class BackupFiles implements BackupStore {
     if (!replaces && (await exists(archiveIn(dir, id))))
       await this.#mustBeSame(id, (await describe(dir, draft)).sha256);
     else
-      // The archive's name is the commit, so its index entry is on disk before it.
+      // Renaming the archive commits the backup, so its index entry must be on disk first.
       for (const pathIn of [indexIn, archiveIn]) {
         await mkdir(dirname(pathIn(dir, id)), { recursive: true, mode: 0o700 });
         await rename(pathIn(dir, draft), pathIn(dir, id));
         await syncPath(dirname(pathIn(dir, id)));
       }
     await this.#syncParents(id);
-    // A damaged archive in the other directory is hidden now, and expires with this one. It must stay, because a link or
-    // a mount can make the two directories the same.
+    // A repair deletes the damaged tree. A damaged archive in the other backup directory stays, hidden by this one until
+    // both expire, because a link or a mount may make the two directories the same.
     if (replaces) await this.#trees.remove(id, signal);
     await this.discardDrafts(id, signal);
   }
@@ -193,7 +193,7 @@ export class BackupFiles implements BackupStore {
     let crc = 0;
     const activity = activityOf(signal);
     let flush: Disposable | undefined;
-    // `writeProved` has a turn for its own calls, and gives it up for each chunk.
+    // `writeProved` holds one of the limited disk threads for its own calls. Release it while waiting for each chunk.
     using turn = new DiskTurn();
     async function* inTurns(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
       turn.release();
@@ -279,7 +279,10 @@ export class BackupFiles implements BackupStore {
     return inDataProcess("treeStep", [this.#treeDirs, work], modules);
   }
 
-  /** Nodes may share a directory, so another node may have just written the same backup. */
+  /**
+   * Throws unless the existing backup `id` has this checksum. Nodes may share a directory, so another may have just
+   * written the same backup.
+   */
   async #mustBeSame(id: string, sha256: string): Promise<void> {
     if (sha256 !== (await describe(this.dir, id)).sha256)
       throw new SwarmError("exists", `there is another backup ${id} already`);

@@ -5,7 +5,7 @@ import { deadline } from "../../lib/deadline.ts";
 import { BindSourceState, type BindReport, type BindSource } from "../../proto/generated.ts";
 import type { HostPaths } from "./host-paths.ts";
 
-/** How long a description waits for the file systems. After that it has the earlier answers. */
+/** How long a report waits for the file systems. After that, it uses the previous results. */
 const INSPECT_WAIT_MS = 1_000;
 
 type Lane = "local" | "network";
@@ -17,8 +17,8 @@ export class BindReports {
   readonly #known = new Map<string, BindSource>();
   readonly #listeners = new Set<() => void>();
   /**
-   * The passes over the paths that are under way. A call that hangs on a dead file server keeps one of Node's four I/O
-   * threads, so each lane has one call at a time, and such a server does not hold up the local paths.
+   * The running inspections, one for local and one for network paths. A call to a dead file server blocks one of Node's
+   * four I/O threads, so each inspection makes one call at a time, and local paths never wait for such a server.
    */
   readonly #passes = new Map<Lane, Promise<void>>();
   #asked: readonly string[] = [];
@@ -44,7 +44,7 @@ export class BindReports {
     );
   }
 
-  /** Registers a listener for new questions; returns the unsubscriber. */
+  /** Calls `listener` when the leader asks about other paths. Returns a function that unsubscribes. */
   onNews(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -64,7 +64,7 @@ export class BindReports {
     ];
     using limit = deadline(this.#clock, INSPECT_WAIT_MS, signal);
     await abortable(Promise.all(passes), limit.signal).catch(() => signal.throwIfAborted());
-    // A share that is slow to answer is mounted, so its paths are taken to be there.
+    // A network share that is slow to answer is at least mounted, so assume that its paths have files.
     const assumed = (path: string): BindSource | undefined =>
       isNetwork(path) ? { path, state: BindSourceState.FILLED, isNetwork: true } : undefined;
     return { sources: asked.flatMap((path) => this.#known.get(path) ?? assumed(path) ?? []) };

@@ -24,9 +24,12 @@ async function keepingTimes(directory: Buffer, change: () => Promise<void>): Pro
 }
 
 export class DeepPaths {
-  /** The directory with the short names. An archive cannot guess it. */
+  /** The temporary directory for the short names. Its name is random, so that no archive can contain it. */
   readonly #aside = `.skep-deep-${newId(systemRandom)}`;
-  /** The short name for each place, which may itself be below an earlier short name. Each character is one byte. */
+  /**
+   * The short name for each real path, which may itself begin with an earlier short name. Paths are Latin-1: one
+   * character per byte.
+   */
   readonly #moves = new Map<string, string>();
 
   /** The extended header of a member of that `type`, with paths that tar can extract. */

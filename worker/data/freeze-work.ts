@@ -9,10 +9,13 @@ import type { Cloner, Freezes } from "../runtime/freezes.ts";
 import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
 import { inDataProcess } from "./process/data-process.ts";
 
-/** Runs the two steps of `copyInSteps`. A copy that is never completed ends with the signal of its first step. */
+/**
+ * Clones volumes by copying, in two steps: most files while tasks run, and the rest while they are paused. An
+ * unfinished copy is aborted by the signal of its first step.
+ */
 class LocalCopies implements Cloner {
   readonly #clock: Clock;
-  /** By the paths of the volume and its copy. */
+  /** The prepared copies, by the paths of the volume and its copy. */
   readonly #prepared = new Map<string, { steps: AsyncIterator<unknown>; link: Linked }>();
 
   constructor(clock: Clock) {
@@ -43,7 +46,7 @@ export function freezesOf(store: VolumeStore | undefined): Freezes {
   throw failedPrecondition("it has no runtime that can pause these tasks");
 }
 
-/** The node's side of a freeze; see `FreezeWork`. */
+/** The node's side of a freeze, which pauses tasks so that their volumes can be read in a consistent state. See `FreezeWork`. */
 export async function* freezeOutputs(
   work: FreezeWork,
   stores: readonly VolumeStore[],
@@ -67,7 +70,8 @@ export async function* freezeOutputs(
     while (!(await inputs.next()).done);
   };
   const copying = work.mayCopy ? { copies: new LocalCopies(clock), onPrepared } : undefined;
-  // The freeze runs beside this generator, which is never continued if the session breaks.
+  // Run the freeze outside this generator, which is never resumed if the session breaks. The tasks must be resumed even
+  // then.
   const held = freezes.hold(work, volumes, during, signal, copying);
   if (copying) {
     await Promise.race([prepared.promise, held]);

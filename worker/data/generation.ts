@@ -1,6 +1,7 @@
 /**
- * Notes beside a volume at which version of the swarm's state each replica has last started on it. If that state goes back
- * in time, only the disks know this; if a disk does, its notes are lower than the records. Like the volume's id, a note is the target of a symlink.
+ * Records beside each volume its "generations": the store version at which each replica last started on it. If the
+ * swarm's state is rolled back, the disks still show the later starts. If a disk is rolled back, its generations are
+ * lower than the records. Each note is the target of a symlink.
  */
 import { readdir, readlink, rename, rm, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -22,11 +23,11 @@ import { Interruption, type NodeVolume, type Task } from "../../proto/generated.
 import { interrupted } from "../runtime/interruption.ts";
 import type { VolumeStore } from "../runtime/node-data.ts";
 
-/** A link's name is this and `SERVICE.SLOT`. Another format gets another name. */
+/** A link's name is this prefix plus `SERVICE.SLOT`. A new format must use another prefix. */
 const PREFIX = "skep-generation.";
-/** Stands for a replica in the note of a move or a restore that has filled the volume. */
+/** The key, in place of `SERVICE.SLOT`, under which a move or a restore notes that it has filled the volume. */
 export const FILLED = ".0";
-/** A volume keeps the latest notes. Each one-off task has a name of its own. */
+/** Only this many of the latest notes are kept, since every one-off task adds one under a new name. */
 const NOTES_MAX = 64;
 const NOTE_MS_MAX = 10_000;
 
@@ -41,7 +42,7 @@ export async function generationsOf(path: string): Promise<Record<string, number
   return generations;
 }
 
-/** The generation to note at `version`. It rises even if the swarm's state has gone back, and its versions recur. */
+/** The generation to note at store `version`. It still rises if the swarm's state was rolled back, and versions repeat. */
 export function nextGeneration(notes: NodeVolume["generations"], version: number): number {
   return Math.max(version, highestOf(notes) + 1);
 }
@@ -52,7 +53,10 @@ export async function writeNote(path: string, key: string, version: number): Pro
   await publish();
 }
 
-/** Takes the disk space for a note. The note counts only once the returned function has given it its name. */
+/**
+ * Writes a note under a temporary name, so that a full disk fails early. The returned function renames it, which makes
+ * it count.
+ */
 export async function prepareNote(
   path: string,
   key: string,
@@ -71,7 +75,7 @@ export async function prepareNote(
   };
 }
 
-/** Throws if the volume is older than the task expects. That is no failure of the task, and it is replaced. */
+/** Throws if the volume is older than the task expects. The task is then replaced, and does not count as failed. */
 export function mustBeCurrent(task: Task, name: string, notes: NodeVolume["generations"]): void {
   if (highestOf(notes) >= (task.volumeGenerations[name] ?? 0)) return;
   const text = `volume ${name} is missing on this node, or may not be the latest copy`;
@@ -99,7 +103,7 @@ export async function noteGeneration(
   { clock, log }: Pick<BaseModules, "clock" | "log">,
   signal: AbortSignal,
 ): Promise<void> {
-  // The data of a global service never changes its node.
+  // A global service needs no notes, since its data never moves to another node.
   for (const source of task.slot === 0 ? [] : volumeSources(task.spec)) {
     const { runtime, name } = volumeAt(source, task, nodeScopeOf(undefined));
     const store = stores.find((one) => one.runtime === runtime);

@@ -21,7 +21,7 @@ async function readOrCreate(link: string, isEmpty: boolean, random: Random): Pro
   return readlink(link);
 }
 
-/** The id of the volume with the data directory `path`, assigned on first use. Empty if that fails. */
+/** The instance ID of the volume with the data directory `path`, assigned on first use. Empty if that fails. */
 export async function instanceIdOf(
   path: string,
   isEmpty: boolean,

@@ -1,4 +1,7 @@
-/** Clones a volume where there are no reflinks: rsync copies it while its tasks run, and its last changes while they are paused. */
+/**
+ * Clones a volume on a file system without reflinks: rsync copies it while its tasks run, and the last changes while
+ * they are paused. A file's `stamp` is a change key (inode and ctime): while it is the same, the file is unchanged.
+ */
 import { rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../lib/clock.ts";
@@ -31,7 +34,7 @@ async function mustHaveRoom(files: Spooled<Entry>, dir: string): Promise<void> {
 
 const stampOf = ({ path, stamp }: Entry): string => `${path}\0${stamp}`;
 
-/** Returns the paths and stamps that the files had before the copy. */
+/** Makes the first copy. Returns the paths and stamps that the files had before it. */
 async function copyAhead(
   { from, into, mark }: Copy,
   clock: Clock,
@@ -46,7 +49,10 @@ async function copyAhead(
   return stamps;
 }
 
-/** rsync compares only sizes and times, so each file that lacks a lasting stamp is first removed from the copy. */
+/**
+ * Copies the changes. rsync compares only sizes and mtimes, so every file whose stamp is missing or has changed is
+ * first deleted from the copy.
+ */
 async function copyChanges(
   { from, into, mark }: Copy,
   stamps: KeyTable,
@@ -63,7 +69,7 @@ async function copyChanges(
       else yield file;
   }
   const changed = await spool.keep(changes());
-  // The paths come from the copy, so none leads through a link in it.
+  // These paths come from scanning the copy, so none leads through a symlink in it.
   const outdated = await scanFor(to, spool, (one) => !isDirectory(one) && !same.has(one.path));
   await inBatches(outdated, ({ path }) => rm(pathIn(to, path)), signal);
   await mustHaveRoom(changed, into);

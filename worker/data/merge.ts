@@ -1,7 +1,7 @@
 /**
- * Moves restored files into a volume that a running task may change at the same time.
- * Invariant: each call names one entry of a directory that is held open, and follows no link there. So nothing that the
- * task does leads out of the volume. A file gets its name in one step, when it is whole, and never takes that of another.
+ * Moves restored files into a volume that a running task may change at the same time. Invariant: each system call names
+ * one entry of an open directory, and follows no symlink, so the task cannot redirect it out of the volume. A file
+ * appears atomically when it is complete, and never overwrites another.
  */
 import { constants, type Stats } from "node:fs";
 import fs, { type FileHandle } from "node:fs/promises";
@@ -15,16 +15,16 @@ import { Spool } from "./trees/spool.ts";
 
 /** Linux's flag that refers to a file without opening it, which for a device or a pipe would have effects. */
 const O_PATH = 0o10000000;
-/** The system's limit of 255 bytes must leave room for the suffix. */
+/** A renamed file's name is cut to this, so that the suffix fits within the system's limit of 255 bytes. */
 const KEPT_NAME_BYTES_MAX = 200;
 const NAMED_MAX = 5;
 
 export interface Merging {
-  /** The restored files, on the volume's file system and out of every task's reach. */
+  /** The directory with the restored files. It is on the volume's file system, and no task can reach it. */
   readonly from: string;
   readonly to: string;
   readonly existing: ExistingFiles;
-  /** Added to the name of a file that has to make way. */
+  /** Added to the name of an existing file that a restored one replaces. */
   readonly suffix: string;
   readonly signal: AbortSignal;
 }
@@ -47,16 +47,16 @@ async function haveSameContent(a: Buffer, b: string, signal: AbortSignal): Promi
   }
 }
 
-/** Each character is one byte. */
+/** The names in a directory, as Latin-1: one character per byte, since names need not be UTF-8. */
 async function* namesIn(directory: Buffer): AsyncIterable<string> {
-  // Node's types lack this encoding. With any other, it would look up the kind of a file under a wrong name.
+  // Node's types lack this encoding. With any other, Node would look up a non-UTF-8 file's type under a garbled name.
   for await (const { name } of await fs.opendir(directory, {
     encoding: "buffer" as BufferEncoding,
   }))
     yield Buffer.from(name).toString("latin1");
 }
 
-/** Fails if `to` is taken. Only an empty directory can be replaced, and only by a directory. */
+/** Moves `from` to `to`, and fails if `to` exists. The exception: a directory may replace an empty directory. */
 async function give(from: Buffer, to: Buffer, stats: Stats): Promise<void> {
   if (stats.isDirectory()) return fs.rename(from, to);
   await fs.link(from, to);
@@ -90,7 +90,7 @@ class Walk {
 
   async merge(path: string, directory: FileHandle): Promise<void> {
     await using spool = new Spool(this.#how.signal);
-    // All names first, because the files are then moved out of the directory.
+    // Read all names first, because the loop moves files out of the directory.
     for await (const name of await spool.sort(namesIn(pathIn(this.#how.from, path)), String)) {
       this.#how.signal.throwIfAborted();
       await this.#mergeEntry(path === "" ? name : `${path}/${name}`, name, directory);
@@ -106,7 +106,8 @@ class Walk {
       if (there) {
         const found = await there.stat();
         if (wanted.isDirectory() && found.isDirectory()) return await this.merge(path, there);
-        // A link in a folder's place may lead to files that the service needs, and that the set does not have.
+        // Never replace something else by a directory: a symlink there may lead to files that the service needs and the
+        // backup lacks.
         if (wanted.isDirectory()) throw notFolder(path);
         if (await this.#isSame(from, to, wanted, found, there)) {
           this.same++;
@@ -117,7 +118,7 @@ class Walk {
         const kept = await this.#freeName(directory, name);
         await fs.rename(to, kept);
         await give(from, to, wanted).catch(async (error: unknown) => {
-          // If this fails too, the file stays under its other name.
+          // Put the existing file back. If that fails too, it stays under its new name.
           await give(kept, to, found).catch(() => this.replaced++);
           throw error;
         });
@@ -125,7 +126,7 @@ class Walk {
       } else if (this.#writes) await give(from, to, wanted);
       this.restored++;
     } catch (error) {
-      // The task has just taken the name.
+      // The task has just created an entry of that name.
       if (!isErrnoException(error, "EEXIST", "ENOTEMPTY", "ENOTDIR")) throw error;
       this.#noteDiffering(path);
     }
@@ -173,15 +174,15 @@ function summaryOf(walk: Walk, suffix: string): string {
 }
 
 /**
- * Returns what it has done, in words. Directories that exist keep their owners and modes, and all their other files.
+ * Merges the files, and returns a summary for the user. Existing directories keep their owners, modes and other files.
  * @throws SwarmError `exists` if a file differs, unless `existing` says what to do with it, or if a folder is something else now
  */
 export async function merge(how: Merging): Promise<string> {
   await using root = await fs.open(how.to, O_PATH | constants.O_DIRECTORY);
-  const trial = new Walk(how, false);
-  await trial.merge("", root);
-  if (how.existing === ExistingFiles.REFUSE && trial.differing > 0) {
-    const text = `nothing was restored, because the volume has other versions of ${trial.differingNames}. Add --overwrite to keep those under another name, or --skip-existing to leave them`;
+  const dryRun = new Walk(how, false);
+  await dryRun.merge("", root);
+  if (how.existing === ExistingFiles.REFUSE && dryRun.differing > 0) {
+    const text = `nothing was restored, because the volume has other versions of ${dryRun.differingNames}. Add --overwrite to keep those under another name, or --skip-existing to leave them`;
     throw new SwarmError("exists", text);
   }
   const walk = new Walk(how, true);

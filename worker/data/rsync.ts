@@ -19,9 +19,10 @@ export const VANISHED = 24;
 export const PARTIAL = 23;
 
 /**
- * Every run keeps owners, modes, times, links, devices, ACLs and extended attributes, and compares times exactly.
- * Only a repeated `--xattrs` copies the attributes of `rsync --fake-super`. An SELinux label belongs to its node, which
- * refuses to remove it. Any filter of attributes replaces rsync's own, which leaves `system.*` to `--acls`.
+ * Every run preserves owners, modes, times, links, devices, ACLs and extended attributes, and compares times exactly.
+ * `--xattrs` is given twice to include the attributes of `rsync --fake-super`. SELinux labels are excluded, since they
+ * belong to the node, which refuses to remove them. Any attribute filter replaces rsync's default one, so that is
+ * repeated: `system.*` is left to `--acls`.
  */
 const EXACT = [
   ..."--archive --acls --xattrs --xattrs --numeric-ids --modify-window=-1".split(" "),
@@ -37,14 +38,17 @@ const PASSES = {
   // Only the blocks that have changed are written.
   copy: ["--inplace"],
   compare: ["--checksum", "--dry-run", "--out-format=%i %n"],
-  // Writing in place cannot separate files that are no longer hard links of each other.
+  // Without `--inplace`, which cannot separate files that are no longer hard links of each other.
   repair: ["--checksum"],
 } as const;
 
 /** Remote shell command in place of SSH: connects rsync to descriptor 3, and exits when the other side does. */
 const TRANSPORT = "sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'";
 
-/** Since 3.5, rsync refuses a path with a symbolic link that another user owns. The last name of `path` may be missing. */
+/**
+ * Resolves symlinks, since rsync 3.5 and later refuses a path through one that another user owns. The last component
+ * may be missing.
+ */
 function withoutLinks(path: string): Promise<string> {
   return realpath(path).catch(async (error: unknown) => {
     if (!isErrnoException(error, "ENOENT")) throw error;
@@ -81,7 +85,7 @@ async function openLog(path: string, signal: AbortSignal): Promise<DaemonLog> {
   await runTool(["mkfifo", path], signal);
   const { O_RDONLY, O_WRONLY, O_NONBLOCK } = fs.constants;
   const reader = new Socket({ fd: fs.openSync(path, O_RDONLY | O_NONBLOCK), writable: false });
-  // The pipe ends when its last writer closes it, so this one keeps it open whatever the daemon does.
+  // Keep a writer open, so that the pipe does not reach its end when the daemon closes its log.
   const writer = new Socket({ fd: fs.openSync(path, O_WRONLY | O_NONBLOCK), readable: false });
   let last = "";
   reader.setEncoding("utf8").on("error", () => {});
@@ -99,7 +103,7 @@ async function openLog(path: string, signal: AbortSignal): Promise<DaemonLog> {
   };
 }
 
-/** ENODATA is the early end of a file. */
+/** rsync reports ENODATA for a file that is shorter than expected. */
 const { ENODATA, ENOENT, ENOTDIR, EISDIR, ELOOP } = constants.errno;
 
 /** The messages about files that were rewritten, replaced or removed while they were read. No file name can imitate one. */
@@ -109,7 +113,10 @@ const FROM_CHANGES = [
   /^$|^(file|directory) has vanished: |^rsync (error|warning): some files/,
 ];
 
-/** Calls `onFault` for each message that a change of files does not explain. The tool itself keeps only the last ones. */
+/**
+ * Calls `onFault` for each error message that concurrent changes of files do not explain. `Tool` itself keeps only the
+ * last messages.
+ */
 function watchMessages({ child }: Tool, onFault: (line: string) => void): void {
   const lines = createInterface(child.stderr as Readable).on("error", () => {});
   lines.on("line", (line) => {
@@ -201,6 +208,7 @@ export async function copyBetween(
 /** Fills the directory `to` from `from`, both on this node, as the basis for {@link receive}. */
 export async function copyLocally(from: string, to: string, signal: AbortSignal): Promise<void> {
   await copyBetween({ from, to }, MIRROR, signal, [0, PARTIAL]);
-  // A later run would not split hard links whose contents already match, but it does create missing links.
+  // Delete hard-linked files from the basis. A later run would not split links whose contents match, but it does recreate
+  // missing files.
   await runTool(["find", to, "-type", "f", "-links", "+1", "-delete"], signal);
 }

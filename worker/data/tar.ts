@@ -9,7 +9,7 @@ import { DeepPaths } from "./deep-paths.ts";
 import { feed, runTool, startTool } from "./tool.ts";
 
 const EXACT = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
-/** Some files have changed while they were read. */
+/** tar's exit code when files have changed while they were read. */
 const CHANGED = 1;
 
 /** Other tar implementations lack the options, and BusyBox reports that with the exit code for changed files. */
@@ -48,7 +48,7 @@ export async function unpack(path: string, input: Readable, signal: AbortSignal)
   const stdin = tool.child.stdin as Writable;
   const deep = new DeepPaths();
   const reader = new TarReader(input);
-  // tar does not notice a cut between two files, but the reader does.
+  // tar does not notice an archive that is truncated between two files, but `TarReader` does.
   async function* members(): AsyncIterable<Uint8Array> {
     yield* reader.members((records, type) => deep.shortened(records, type));
     await reader.skipRest();

@@ -15,7 +15,10 @@ import {
 import { spawn } from "../../lib/spawn.ts";
 import { activityOf } from "./activity.ts";
 
-/** Each line of input names all process groups that exist. The input ends when its writer does, even by SIGKILL. */
+/**
+ * A shell that kills the running programs when this process dies. Each input line lists all their process groups. At
+ * the end of the input, which even SIGKILL of the writer causes, it kills those of the last line.
+ */
 const WATCHDOG =
   'while read -r line; do all=$line; done; for one in $all; do kill -9 "-$one"; done';
 
@@ -33,7 +36,7 @@ export function endToolsWithProcess(): void {
     env: {},
     detached: true,
   });
-  // No program may run unwatched. The next job starts another process.
+  // If the watchdog dies, this process exits too, so that no program runs unwatched. The next job starts a new process.
   const end = (): void => void process.kill(process.pid, "SIGKILL");
   child.on("error", end).on("exit", () => {
     for (const pid of groups) killGroup(pid);
@@ -57,7 +60,10 @@ export interface Tool extends Program {
   output(): string;
 }
 
-/** These programs have no exit code for a full disk. The system's error ends a line, where no file name can imitate it. */
+/**
+ * These programs have no exit code for a full disk, so match their message. It is anchored at the end of a line, where
+ * no file name can imitate it.
+ */
 const DISK_FULL = /(^|: )(No space left on device|(Disk q|Q)uota exceeded)( \([\w ]+\))?$/m;
 
 function failure(program: string, code: number | null, messages: string): SwarmError {
@@ -111,7 +117,7 @@ export function startTool(
   return { ...program, ended, output: () => output };
 }
 
-/** Makes `chunks` the input of `tool`. If they fail, so does the tool, which would succeed with a part of a list. */
+/** Pipes `chunks` into `tool`. If they fail, the tool is killed, since it would otherwise succeed on a partial list. */
 export function feed(tool: Tool, chunks: AsyncIterable<Uint8Array> | readonly []): void {
   const input = Readable.from(chunks, { highWaterMark: 1 });
   input.on("error", tool.stop).pipe(tool.child.stdin as Writable);
@@ -134,7 +140,7 @@ export async function syncDisk(path: string, signal: AbortSignal): Promise<void>
   await runTool(["sync", "-f", path], signal);
 }
 
-/** Removes a directory, if it exists, also after the `work` was aborted. Follows no link, and takes any name and depth. */
+/** Removes a directory, if it exists, even after `work` was aborted. It follows no symlink, and handles any name and depth. */
 export async function removeAll(path: string, work?: AbortSignal): Promise<void> {
   using limit = deadline(systemClock, LENGTHY.timeoutMs, new AbortController().signal);
   const options = { keepsOutput: true, activity: work && activityOf(work) };

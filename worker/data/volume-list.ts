@@ -68,7 +68,7 @@ export async function listVolumes(
 
 export type Digests = Pick<HeartbeatRequest, "volumesDigest" | "generationsDigest">;
 
-/** The digests of the named ones among `volumes`. */
+/** The heartbeat digests of the named volumes among `volumes`, by which the leader detects changes. */
 export function digestsOf(volumes: readonly NodeVolume[]): Digests {
   const named = volumes.flatMap(({ volume, ...rest }) =>
     volume && !isAnonymousName(volume.name)

@@ -16,8 +16,9 @@ const INCOMPLETE = 1;
 const BLOCK_BYTES = 512;
 
 /**
- * Prints a line for each argument: its blocks and its latest mtime, or nothing if find has failed. A file with hard links
- * counts once. A shell starts a program for a tenth of what it costs swarmd.
+ * Prints a line for each argument: its blocks and its latest mtime, or an empty line if find has failed. A file with
+ * hard links counts once. A shell loops over the volumes, since it starts a program for a tenth of what that costs
+ * swarmd.
  */
 const MEASURE_EACH = `for path; do
   { find -H "$path" -xdev -printf '%y %n %i %b %T@\\n'; echo "exit $?"; } | awk '
@@ -27,7 +28,7 @@ const MEASURE_EACH = `for path; do
     END { if (isWhole) printf "%.0f %.0f", blocks, latest; print "" }' || exit
 done`;
 
-/** Volumes that one shell measures. Their lines fit into the output that is kept of a program. */
+/** How many volumes one shell measures. Their lines must fit into the output that `runTool` keeps. */
 export const BATCH_MAX = 50;
 
 /** The size of each volume, and the time of its latest change. */
@@ -57,7 +58,10 @@ const PRINTS = [
   ["-exec", "stat", "-c", "%s %z", "{}", "+"],
 ];
 
-/** A digest of the sizes and ctimes of all below `path`. Unlike a comparison with the time, that needs no correct clock. */
+/**
+ * A digest of the sizes and ctimes of all files below `path`. Comparing two digests detects changes even if the clock
+ * is wrong.
+ */
 export async function fingerprintOf(path: string, signal: AbortSignal): Promise<string> {
   let reason = "";
   for (const print of PRINTS) {

@@ -101,7 +101,10 @@ export class VolumeStep {
     }
   }
 
-  /** A task that was interrupted has not handed its files on. They must not be missed, nor later replace what is committed. */
+  /**
+   * Finishes an interrupted transfer of an old anonymous volume's files to this image volume. Otherwise the step would
+   * miss those files, or they would later overwrite committed data.
+   */
   async #settleSource(): Promise<void> {
     if (!isImageVolume(this.#name)) return;
     const modules = { store: this.#store, signal: this.#signal };
@@ -116,7 +119,7 @@ export class VolumeStep {
   async #pathOf(name: string): Promise<string> {
     const [found] = await this.#store.list(name, this.#signal);
     if (!found) throw new SwarmError("not-found", `there is no volume ${name}`);
-    // The engine may be on another machine.
+    // Check that the path exists here, since the engine may be on another machine.
     if (found.path !== "" && existsSync(dirname(found.path))) return found.path;
     const text = found.boundDir
       ? `volume ${name} refers to the directory ${found.boundDir}, which Skep does not write to. Stop its services, and fill that yourself, for example with tar`
@@ -191,7 +194,10 @@ export class VolumeStep {
     return { kind: "stdout", stdout: Buffer.from(fingerprint) };
   }
 
-  /** Runs `read` on the volume as the stop or the freeze has fixed it, and fails unless that has lasted. */
+  /**
+   * Runs `read` on the volume while its tasks are stopped or paused, or on its clone. Fails if a pause ended before the
+   * reading did.
+   */
   async *#whileFixed(
     read: (frozen: Frozen | undefined, signal: AbortSignal) => AsyncIterable<AccessOutput>,
   ): AsyncIterable<AccessOutput> {
@@ -238,7 +244,8 @@ export class VolumeStep {
     const { mark, mayStage } = this.#work;
     const [found] = await this.#store.list(this.#name, signal);
     const path = await this.#readablePath();
-    // Skep does not write to a directory that a volume binds, or beside it.
+    // A staging directory is used only beside a volume's own data. Skep never writes in or beside a directory that a
+    // volume binds.
     const stage = found?.path === path ? join(dirname(path), "skep-stage") : undefined;
     const source = { path, clone: frozen?.clone, stage, mayStage, mark };
     yield* inDataProcess("sendVolume", [source], { input, clock: this.#clock, signal });
@@ -263,7 +270,7 @@ export class VolumeStep {
     yield* summary;
   }
 
-  /** Commits data that an earlier commit has replaced. The directory is renamed, so nothing is copied. */
+  /** Puts back data that an earlier commit replaced, for an undo. The directory is renamed, so nothing is copied. */
   async #putBack(): Promise<AccessOutput> {
     const { source } = this.#work;
     if (!isReplacedName(source) || originalName(source) !== this.#name)
@@ -271,7 +278,7 @@ export class VolumeStep {
     const path = await this.#pathOf(source);
     if (!hasEntries(path)) throw new SwarmError("not-found", `volume ${source} has no data`);
     await this.#assertUnmounted(source);
-    // A listing settles an interrupted swap only for a volume that has an incoming one.
+    // Create an incoming volume, because a listing recovers from an interrupted swap only for a volume that has one.
     await this.#store.create(this.#incoming, {}, this.#signal);
     const kept = await this.#commit(path);
     await this.#store.remove(source, this.#signal);
@@ -289,14 +296,15 @@ export class VolumeStep {
     const name = this.#name;
     await store.create(name, this.#work.labels, signal);
     const volume = { name, path: await this.#pathOf(name) };
-    // A full disk must refuse the note while the old data is in place. With its old generation, the new data could not be
-    // told from a snapshot of the old, and another copy could pass for newer.
+    // Write the new generation under a temporary name first, so that a full disk fails before the swap. With the old
+    // generation, the new data would look like a rolled-back snapshot, and another copy could seem newer.
     const publishNote = await prepareNote(volume.path, FILLED, this.#work.generation);
     // The swap is the commit: once `undoInterruptedSwap` has run after a crash, the volume has all of the old data or all of the new.
     // The old data is deleted only afterwards, and only on request.
     const replaced = await swapData(volume, incoming, this.#clock.now(), { store, signal });
-    // If the note counted first, the old data could pass for the latest copy. A crash in between leaves the new data with the
-    // old generation. No record expects a higher one before this step has answered, and the source still exists.
+    // Publish the generation only after the swap, or the old data could look like the latest copy. A crash in between
+    // leaves new data with the old generation. That is safe: no record expects a higher one until this step has answered,
+    // and the source still exists.
     await publishNote();
     const isKept = replaced !== "" && !this.#work.dropReplaced;
     if (replaced !== "" && !isKept) await store.remove(replaced, signal);

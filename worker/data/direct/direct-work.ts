@@ -10,7 +10,7 @@ import type { TransferPort } from "./transfer-port.ts";
 /** Shortest time between two counts of sent bytes. */
 const COUNT_PERIOD_MS = 250;
 
-/** Returns the connection to the peer, or undefined after it has told the leader why there is none. */
+/** Returns the connection to the peer. If that fails, it reports the reason to the leader and returns undefined. */
 async function* connect(
   direct: DirectWork,
   transfers: TransferPort,
@@ -28,7 +28,7 @@ async function* connect(
   }
 }
 
-/** Sends the data among `outputs` to the peer, and yields counts in its place. */
+/** Sends the `stdout` outputs to the peer, and yields byte counts for the leader instead. Other outputs pass through. */
 async function* divert(
   outputs: AsyncIterable<AccessOutput>,
   peer: PeerStream,

@@ -10,7 +10,7 @@ export const SILENCE_MAX_MS = 30_000;
 
 /** A frame is its length and that many bytes. An empty one is a heartbeat. */
 const HEADER_BYTES = 4;
-/** In place of a length: the data is complete. The end of the connection would not prove that. */
+/** Sent instead of a length when the data is complete. A closed connection would not prove that. */
 const END = 0xffff_ffff;
 
 function headerOf(length: number): Buffer {
@@ -102,7 +102,7 @@ export class PeerStream implements Disposable {
 
   #tick(): void {
     if (!this.#isSent && this.#socket.writableLength === 0) this.#socket.write(headerOf(0));
-    // A slow reader on this node is not the peer's silence.
+    // Time in which this node has paused reading does not count as the peer's silence.
     this.#silentMs = this.#socket.isPaused() ? 0 : this.#silentMs + HEARTBEAT_MS;
     if (this.#silentMs >= SILENCE_MAX_MS)
       this.#break(`nothing has arrived for ${SILENCE_MAX_MS / 1_000} s`);

@@ -1,4 +1,7 @@
-/** Connections between the two nodes of a direct transfer: mutual TLS, then the grant's id, then one byte that accepts it. */
+/**
+ * Connections between the two nodes of a direct transfer. The leader gives both a one-time "grant". After mutual TLS,
+ * the sender presents the grant's ID, and the target node accepts with one byte.
+ */
 import { once } from "node:events";
 import type { AddressInfo, Socket } from "node:net";
 import { connect, createServer, type Server, type TLSSocket } from "node:tls";
@@ -29,7 +32,7 @@ interface OpenGrant extends Grant {
 export interface TransferPortOptions {
   /** Undefined = all addresses. */
   readonly host: string | undefined;
-  /** If it is in use, any free port is taken. */
+  /** The preferred port. If it is in use, any free port is taken. */
   readonly port: number;
 }
 
@@ -94,7 +97,7 @@ export class TransferPort {
         reject(life.signal.reason);
       });
     });
-    // The caller awaits it only after it has reported the port.
+    // Prevent an unhandled rejection: the caller awaits `socket` only after it has reported the port.
     socket.catch(() => {});
     const server = await abortable(listening, signal);
     // The certificate may have been renewed while other grants kept the port open.
@@ -146,7 +149,7 @@ export class TransferPort {
       if (!isErrnoException(error, "EADDRINUSE")) throw error;
       await once(server.listen({ host, port: 0 }), "listening");
     }
-    // The sender reports a connection that could not be accepted.
+    // Ignore errors of accepting a connection: the sender notices and reports them.
     return server.on("error", () => {});
   }
 

@@ -1,4 +1,4 @@
-/** What swarmd and its data process ask of each other. `id` names a running job. */
+/** The calls between swarmd and its data process, the child that does the per-file work on volumes. `id` names a running job. */
 import type { AccessOutput } from "../../../proto/generated.ts";
 import type { Marks } from "../trees/damage-marks.ts";
 import type { JobContext, JOBS } from "./jobs.ts";
@@ -9,11 +9,11 @@ export type ArgumentsOf<K extends JobName> =
   Parameters<(typeof JOBS)[K]> extends [JobContext, ...infer Rest] ? Rest : never;
 
 export interface JobRequest {
-  /** The build of swarmd. The process refuses jobs of another, whose arguments and outputs may have other meanings. */
+  /** The build of swarmd. The process refuses jobs from another build, whose arguments and outputs may differ in meaning. */
   readonly version: string;
   readonly name: JobName;
   readonly args: readonly unknown[];
-  /** Where swarmd looks for programs. */
+  /** swarmd's `PATH`. */
   readonly searchPath: string | undefined;
   /** The value of {@link machineMs} at which the monotonic time of swarmd was zero. */
   readonly originMs: number;

@@ -2,7 +2,10 @@
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { ErrorCode, ErrorDetails } from "../../../lib/errors.ts";
 
-/** A copy of an `Error` loses its class and its code, by which callers tell a full disk from a damaged set. */
+/**
+ * An error as it is sent. A copied `Error` would lose its class and code, by which callers tell a full disk from a
+ * damaged backup.
+ */
 interface Failure {
   readonly message: string;
   readonly stack: string | undefined;

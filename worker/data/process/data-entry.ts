@@ -1,4 +1,7 @@
-/** The data process (data-process.ts). It ends when its channel to swarmd closes. */
+/**
+ * The entry point of the data process, swarmd's child for per-file work on volumes (data-process.ts). It exits when its
+ * channel to swarmd closes.
+ */
 import { abortable, cancelled, linked, type Linked } from "../../../lib/abort.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
@@ -21,7 +24,7 @@ const VERSION = buildVersion();
 const jobs = new Map<number, Job>();
 const swarmd: Channel<ProcessCalls, SwarmdCalls> = new Channel(
   { start, next, stop },
-  // A failure to send is followed by `disconnect`.
+  // Ignore a failed send: `disconnect` follows, and ends the process.
   (message) => process.send?.(message, () => {}),
 );
 
@@ -64,7 +67,7 @@ function start(id: number, { version, name, args, searchPath, originMs }: JobReq
 async function next(id: number): Promise<AccessOutput | undefined> {
   for (let job; (job = jobs.get(id));) {
     const { done, value } = await job.outputs.next();
-    // The end of a job that was stopped must not pass for its success.
+    // A stopped job must fail, rather than look as if it had completed.
     job.link.signal.throwIfAborted();
     if (done) return undefined;
     if (value.kind !== "active") return value;
@@ -87,7 +90,8 @@ endToolsWithProcess();
 process.on("message", (message: Message) => swarmd.receive(message));
 process.on("disconnect", () => {
   if (jobs.size === 0) process.exit(0);
-  // Cleaning up is left to the next swarmd, whose work it could disturb. An exit would wait for calls on a disk that hangs.
+  // Kill the process at once. Cleaning up could disturb the next swarmd's work, and `exit` would wait for calls on a
+  // hanging disk.
   process.kill(process.pid, "SIGKILL");
 });
 // swarmd may have ended while this process started.

@@ -1,7 +1,7 @@
 /**
- * The data process is a child of swarmd that runs the jobs in jobs.ts, which take minutes of CPU time for a million files. It has
- * its own heap and its own threads for files, and returns its memory when it ends. All jobs share it, so many small volumes
- * need only one start, and no paused replica waits for one.
+ * The data process is a child of swarmd that runs the jobs in jobs.ts, which take minutes of CPU time for a million
+ * files. It has its own heap and I/O threads, and frees its memory when it exits. All jobs share one process, so that
+ * neither many small volumes nor a paused replica wait for a start.
  */
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as nodeSetTimeout } from "node:timers";
@@ -20,7 +20,7 @@ import { machineMs, type ArgumentsOf, type JobName } from "./calls.ts";
 import type { ProcessCalls, SwarmdCalls } from "./calls.ts";
 import { Channel, type Message } from "./channel.ts";
 
-/** How long the process waits for another job. Stopping a replica between two passes usually takes less. */
+/** How long an idle process stays. Stopping a replica between two passes of a backup usually takes less. */
 const IDLE_MS = 30_000;
 /** Read at the start, because an upgrade replaces the package's files while swarmd runs. */
 const VERSION = buildVersion();
@@ -28,7 +28,7 @@ const VERSION = buildVersion();
 export interface JobModules {
   /** @default none */
   readonly input?: AsyncIterable<Uint8Array>;
-  /** Needed by the jobs on stored sets. */
+  /** What the job can ask of swarmd. Only jobs on stored backups need it. */
   readonly parent?: ParentCalls;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -46,7 +46,7 @@ function startChild(): ChildProcess {
   return spawn(node, args, {
     stdio: ["ignore", "ignore", "inherit", "ipc"],
     serialization: "advanced",
-    // A signal to the group of swarmd must not fail the jobs before swarmd has stopped them.
+    // Its own process group, so that a signal to swarmd's group does not kill the jobs before swarmd has stopped them.
     detached: true,
   });
 }
@@ -61,7 +61,7 @@ class DataProcess {
   constructor() {
     const child = this.#child;
     this.#channel = new Channel(this.#answers(), (message) => {
-      // A failure to send is followed by `exit` or `error`.
+      // Ignore a failed send: `exit` or `error` follows, and fails the calls.
       if (this.isUsable) child.send(message, () => {});
     });
     child.on("message", (message: Message) => this.#channel.receive(message));
@@ -81,13 +81,14 @@ class DataProcess {
     const id = ++this.#lastId;
     clearTimeout(this.#idleTimer);
     this.#jobs.set(id, { input: input?.[Symbol.asyncIterator](), parent, signal });
-    // In this order, a delay between the two readings only gives fewer stamps (`settledBeforeMs`).
+    // Read in this order, a delay between the two clocks errs on the safe side: fewer files count as unchanged
+    // (`settledBeforeMs`).
     const originMs = machineMs() - clock.monotonic();
     const searchPath = process.env["PATH"];
     const started = this.#call("start", id, { version: VERSION, name, args, searchPath, originMs });
     let stopped: Promise<void> | undefined;
     const stop = (): Promise<void> => (stopped ??= this.#stop(id));
-    // Nobody may continue this generator after an abort.
+    // Stop the job from the signal, since the caller may never resume this generator after an abort.
     const release = onAbort(signal, () => void stop());
     try {
       await started;
@@ -101,7 +102,7 @@ class DataProcess {
     }
   }
 
-  /** The process keeps swarmd from ending only while swarmd waits for it. */
+  /** Calls the data process. Its handles keep swarmd's event loop alive only while a call is pending. */
   async #call<K extends keyof ProcessCalls>(
     name: K,
     ...args: Parameters<ProcessCalls[K]>
@@ -116,7 +117,7 @@ class DataProcess {
   }
 
   async #stop(id: number): Promise<void> {
-    // The job has its result already. What it fails to remove, the next one does.
+    // Ignore errors of the cleanup: the job has its result already, and the next job removes any leftovers.
     await this.#call("stop", id).catch(() => {});
     this.#jobs.delete(id);
     if (this.#jobs.size > 0) return;

@@ -1,4 +1,4 @@
-/** The work that the data process does: all that goes through the files of a volume or of an incremental set one by one. */
+/** The jobs of the data process, a child of swarmd: all work that visits each file of a volume or an incremental backup. */
 import type { Clock } from "../../../lib/clock.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
@@ -11,7 +11,7 @@ import { TreeStore, type ParentCalls, type TreeDirs } from "../trees/tree-store.
 
 export interface JobContext {
   readonly input: AsyncIterable<Uint8Array>;
-  /** Its monotonic time is that of swarmd, which takes the marks of volumes. */
+  /** Its monotonic time matches swarmd's, because scans compare it with timestamps ("marks") that swarmd took. */
   readonly clock: Clock;
   readonly parent: ParentCalls;
   readonly signal: AbortSignal;

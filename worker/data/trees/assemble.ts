@@ -1,4 +1,8 @@
-/** Builds a tree from the previous set and the passes of a draft. No file is changed: each is linked, or else copied. */
+/**
+ * Builds a tree (an incremental backup of one volume) from the previous tree and the files that each rsync pass has
+ * fetched. Existing files are never changed: each is hard-linked, or else copied. A "rank" is a file's position in a
+ * list.
+ */
 import { join } from "node:path";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { activityOf } from "../activity.ts";
@@ -17,9 +21,9 @@ import { Totals } from "./totals.ts";
 
 /** Below the limits of ext4 (65,000) and Btrfs. A file that would get more links is copied. */
 const LINKS_MAX = 30_000;
-/** Stands for the pass of a file that has another path in the new set than in that pass. */
+/** In place of a pass number: the file has another path in the new tree than in the directory that it comes from. */
 const RENAMED = -2;
-/** Flags of a held file: it has other names, and its checksum has yet to be taken. */
+/** Bit flags of a file: it has further hard links; its checksum is not computed yet. */
 const [LINKED, UNREAD] = [1, 2];
 
 export interface Assembly {
@@ -36,11 +40,15 @@ const originOf = ({ at, path }: Held): string => at ?? path;
 const copyOf = (file: Held, round: number, { dir }: Draft): Buffer =>
   pathIn(join(dir, `copies-${round}`), originOf(file));
 
-/** Copies the files, and links those that have one name into the tree. Returns the round that has copied each group of hard links. */
+/**
+ * Copies the files that cannot be hard-linked, and links the copies with a single name into the tree. For each group of
+ * hard links, returns the round that copied it.
+ */
 async function copyFiles(files: Spooled<Held>, assembly: Assembly): Promise<KeyTable> {
   const { draft, state, data, spool } = assembly;
   const rounds = new KeyTable();
-  // Each round has each origin once.
+  // Each round copies from one pass, and each source path only once. A source that is needed twice waits for the next
+  // round.
   for (let left = files, round = 0; left.length > 0; round++) {
     const pass = (await firstIn(left))?.pass ?? 0;
     const origins = new KeyTable();
@@ -62,7 +70,7 @@ async function copyFiles(files: Spooled<Held>, assembly: Assembly): Promise<KeyT
   return rounds;
 }
 
-/** Links the files into their directories. Returns the size of those that no earlier set has. */
+/** Hard-links the files into the new tree. Returns the bytes that no earlier tree shares. */
 async function linkFiles(
   held: Spooled<Held>,
   linked: List<Held>,
@@ -82,7 +90,8 @@ async function linkFiles(
   let addedBytes = 0;
   const crowded = await spool.keep(
     mapped(withInodes(firstNames, spool.signal), ([{ file, rank }, { inode, links }]) => {
-      // Two files that are separate in the volume must not become links of each other.
+      // Copy instead if the inode has too many links, or is used already: files that are separate in the volume must not
+      // become links of each other.
       if (links + (names.get(file.group) ?? 1) > LINKS_MAX || !taken.set(inode)) return file;
       if (file.pass > 0 && links === 1) addedBytes += file.usedBytes;
       if (file.group === "") sources[rank] = file.at === undefined ? file.pass : RENAMED;
@@ -118,7 +127,7 @@ export async function assemble(
   const { draft, state, data, mustHaveRoom, spool } = assembly;
   const { signal } = spool;
   const held = await draft.held(spool);
-  // By rank, so that the few entries of each kind are found without parsing all others.
+  // Flags by rank, so that the few entries of each kind can be read later without parsing all others.
   const kinds = new Uint8Array(held.length);
   const directories = await spool.keep(
     filtered(held, (one, rank) => {

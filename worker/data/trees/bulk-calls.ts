@@ -1,4 +1,7 @@
-/** One system call for each of many files. A program makes them, since each would cost Node.js a round trip to one of its threads. */
+/**
+ * Runs one system call for each of many files in an external program. In Node.js, each call would cost a round trip to
+ * an I/O thread.
+ */
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { linked } from "../../../lib/abort.ts";
@@ -22,10 +25,11 @@ export async function* withInodes<T extends { readonly place: Buffer }>(
   signal: AbortSignal,
 ): AsyncIterable<readonly [T, Inode]> {
   using run = linked(signal);
-  // xargs would go on after a failure, and the answers would then belong to other files. It stops at the exit code 255.
+  // Exit with 255, the only code that stops xargs. If it went on after a failure, later output lines would be matched to
+  // the wrong files.
   const stat = ["sh", "-c", 'all=$(stat -c "%i %h" -- "$@") || exit 255; echo "$all"', "sh"];
   const tool = startTool([...FOR_EACH, ...stat], run.signal);
-  // The files that await their answers, in batches. The buffers of the pipes limit their number.
+  // The batches of files whose output has not arrived yet. The pipes' buffers limit their number.
   const asked: T[][] = [];
   const names = mapped(batchesOf(files, NAMES_AT_ONCE), (batch) => {
     asked.push(batch.toReversed());

@@ -1,6 +1,7 @@
 /**
- * The file `damage` of a stored tree. While a full or read-only disk refuses it, an empty file in the state directory stands
- * in for it, so that it outlasts a restart. That needs no block, in case both are on one disk.
+ * Marks an incremental backup (a tree) as damaged, by a file `damage` in its directory. If that disk is full or
+ * read-only, an empty fallback file in the state directory preserves the mark across restarts. An empty file needs no
+ * data block, in case both are on the same disk.
  */
 import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
@@ -18,14 +19,14 @@ export type Marks = Pick<DamageMarks, "read" | "set" | "retry" | "clear">;
 
 export class DamageMarks {
   readonly #stateDir: string;
-  /** By the tree's directory, so there is at most one for each tree. */
+  /** The marks that could not be written yet, by the tree's directory. */
   readonly #unwritten = new Map<string, string>();
 
   constructor(stateDir: string) {
     this.#stateDir = stateDir;
   }
 
-  /** Empty if no damage is known. */
+  /** The description of the tree's damage; empty if none is known. */
   async read(dir: string): Promise<string> {
     return this.#pending(dir) ?? (await readFile(markIn(dir), "utf8").catch(orElse("")));
   }
@@ -35,43 +36,43 @@ export class DamageMarks {
     await this.retry(dir);
   }
 
-  /** Writes the tree's mark if the disk takes it now. */
+  /** Tries again to write a mark that the tree's disk has refused. */
   async retry(dir: string): Promise<void> {
     const text = this.#pending(dir);
     if (text === undefined) return;
     await replaceFile(markIn(dir), text)
       .then(
         () => this.#forget(dir),
-        () => this.#writeStandIn(dir),
+        () => this.#writeFallback(dir),
       )
-      // Both disks refuse. The mark still counts, and each listing tries again.
+      // Both disks refuse the write. The mark still counts in memory, and each listing tries again.
       .catch(() => {});
   }
 
-  /** For a tree that has proved sound, or is gone. */
+  /** Removes the mark of a tree that has proved sound, or was deleted. */
   async clear(dir: string): Promise<void> {
     // A read-only disk keeps the mark, which errs on the safe side.
     await Promise.allSettled([this.#forget(dir), onDisk(() => rm(markIn(dir)))]);
   }
 
-  /** The mark that the tree's disk has not taken yet. */
+  /** The mark that is not on the tree's disk yet, if any. */
   #pending(dir: string): string | undefined {
     return (
-      this.#unwritten.get(dir) ?? (existsSync(this.#standIn(dir)) ? WITHOUT_DETAILS : undefined)
+      this.#unwritten.get(dir) ?? (existsSync(this.#fallbackPath(dir)) ? WITHOUT_DETAILS : undefined)
     );
   }
 
-  #standIn(dir: string): string {
+  #fallbackPath(dir: string): string {
     return join(this.#stateDir, `damaged-set-${sha256Hex(dir).slice(0, 32)}`);
   }
 
-  async #writeStandIn(dir: string): Promise<void> {
-    await writeFile(this.#standIn(dir), "", { mode: 0o600 });
+  async #writeFallback(dir: string): Promise<void> {
+    await writeFile(this.#fallbackPath(dir), "", { mode: 0o600 });
     await syncPath(this.#stateDir);
   }
 
   async #forget(dir: string): Promise<void> {
     this.#unwritten.delete(dir);
-    await rm(this.#standIn(dir), { force: true });
+    await rm(this.#fallbackPath(dir), { force: true });
   }
 }

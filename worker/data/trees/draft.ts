@@ -1,6 +1,7 @@
 /**
- * A tree until it is complete. Each pass fetches into an empty directory of its own, so rsync never writes where a file is
- * shared with an earlier set, or where an earlier run has put a link. `assemble.ts` then joins the passes.
+ * An incremental backup (a tree) while it is received. Each rsync pass fetches into a new empty directory, so rsync
+ * never writes to a file that an earlier backup shares, or through a symlink from an earlier pass. `assemble.ts` then
+ * joins the passes. A file's `stamp` is a change key: while it is the same, the file is unchanged.
  */
 import { join } from "node:path";
 import type { Readable } from "node:stream";
@@ -40,20 +41,23 @@ import { filtered, mapped, picked, Spool, type List, type Spooled } from "./spoo
 import { isSmall, MANY_FILES, sumsOfSmall } from "./sums.ts";
 import { Totals } from "./totals.ts";
 
-/** How often free space is checked while rsync writes. The reserve lasts for longer. */
+/** How often free space is checked while rsync writes. The disk's reserve cannot be used up in that time. */
 const LOOK_EVERY_MS = 100;
-/** If a pass wants all files, and more than this, rsync walks the volume itself. It would keep almost 200 bytes for each name in a list. */
+/**
+ * If a pass needs all files and they are more than this, rsync walks the volume itself. A list of names would cost it
+ * almost 200 bytes each.
+ */
 const NAMES_MAX = 10_000;
 const END_OF_NAME = Buffer.of(0);
 
 interface Shortfall {
   /** Whether rsync could not copy everything. */
   readonly isPartial: boolean;
-  /** Its first message that a change of files does not explain. The sender looks at its own messages. */
+  /** rsync's first error that concurrent changes of files do not explain. The sender checks its own errors. */
   readonly failure: string;
 }
 
-/** Sums over the wanted files of a pass. */
+/** Totals of the files that a pass fetches: all, the large ones, those that need new space, and those that keep changing. */
 async function needsOf(
   wanted: List<Wanted>,
 ): Promise<Record<"all" | "large" | "added" | "restless", Totals>> {
@@ -66,7 +70,8 @@ async function needsOf(
   for await (const { entry, old } of wanted) {
     needs.all.add(entry);
     if (entry.type === "f" && !isSmall(entry)) needs.large.add(entry);
-    // Files that look as before will most likely be linked. If not, the watch on the free space ends the pass.
+    // A file with the same size and mtime will most likely be hard-linked, and need no space. If not, the free-space check
+    // aborts the pass.
     if (old && looksSame(old, entry)) continue;
     needs.added.add(entry);
     // Files that keep changing will be fetched once more.
@@ -90,7 +95,7 @@ export interface DraftModules {
 }
 
 export interface DraftState {
-  /** The files of the previous set; empty if there is none. */
+  /** The directory with the previous tree's files; empty if there is none. */
   readonly previous: string;
   readonly rereadFrom: number;
   readonly passes: number;
@@ -131,7 +136,7 @@ export class Draft {
     return pathIn(this.rootOf(pass, state), at ?? path);
   }
 
-  /** The receiver's side of `send.ts`. */
+  /** Receives one pass from `send.ts`: reads the sender's file list, requests the files that are needed, and fetches them. */
   async *receive(
     isLast: boolean,
     input: AsyncIterable<Uint8Array>,
@@ -141,7 +146,8 @@ export class Draft {
     const pass = state.passes + 1;
     const reader = new ByteReader(input);
     await using spool = new Spool(signal);
-    // First, since the sender is still scanning. It was saved in order. In a draft of 0.6.0, a file that is out of order is fetched again.
+    // Read this list first, while the sender is still scanning. It was saved sorted; if a draft of 0.6.0 is not, some
+    // files are merely fetched again.
     const held = await readListAsStored<Held>(join(this.dir, "held"), spool);
     const listing = await offeredIn(unframed(reader), spool);
     let comparison: Comparison | undefined;
@@ -161,7 +167,8 @@ export class Draft {
     );
     const basis = held.length > 0 ? await this.#basisOf(older, state, signal) : undefined;
     const entries = picked(wanted, ({ entry }) => entry);
-    // Files that are newer than the list arrive too. Only wanted files are taken from a pass.
+    // Without a list, rsync also fetches files that were created after the scan. They are ignored when the tree is
+    // assembled.
     const isWhole = all.count === listing.length && all.count > NAMES_MAX;
     const options = isWhole
       ? optionsForAll(all)
@@ -172,10 +179,11 @@ export class Draft {
         : yield* this.#fetch(options, root, basis, restOf(reader), signal);
     if (isLast && failure !== "")
       throw new SwarmError("aborted", `rsync could not copy everything: ${failure}`);
-    // A stamp counts only if a later pass can confirm it. A stored set does not change.
+    // Keep a fetched file's stamp only if a later pass can confirm that it was unchanged, or if the source is a stored
+    // backup, which never changes.
     const keepsStamps = !isPartial && (!isLast || plan.isOfSet);
     const { files: arrived } = await scan(root, spool);
-    // The index needs these checksums anyway. Taken now, they also serve the next pass.
+    // The index needs these checksums anyway. Computing them now lets the next pass use them too.
     const sums =
       isLast || arrived.length < MANY_FILES ? undefined : await sumsOfSmall(root, arrived, spool);
     const result = await heldAfter(
@@ -184,12 +192,12 @@ export class Draft {
       spool,
     );
     if (pass > 1) await this.#dropOutdated(held, result.held, state, spool);
-    // No replica is stopped if the last pass would not fit.
+    // Check now that the last pass will fit, so that no replica is paused in vain.
     if (!isLast) await this.#modules.mustHaveRoom(restless.bytes, restless.count);
     await this.save({ ...state, passes: pass, isComplete: isLast }, result.held);
     const { changed, vanished } = result;
     const lack = isLast && isPartial ? await firstMissed(wanted, arrived) : "";
-    // Without any stamps, each pass reads all small files, so they are no reason for another early one.
+    // If no file has a stamp, every pass reads all small files, so only large files justify another early pass.
     const { bytes: wantedBytes } = listing.unstamped === listing.length ? large : all;
     return { wantedBytes, changed, vanished, failure: failure || lack };
   }
@@ -252,7 +260,7 @@ export class Draft {
     }
   }
 
-  /** Frees the room of files that an earlier pass has fetched in vain. */
+  /** Deletes files of earlier passes that this pass has replaced, to free their space. */
   async #dropOutdated(
     before: List<Held>,
     now: List<Held>,
@@ -273,7 +281,7 @@ export class Draft {
     const needed = new KeyTable();
     for await (const one of now)
       if (one.pass > 0 && one.pass <= state.passes) needed.set(keyOf(one));
-    // A directory that is still needed must keep its mtime.
+    // Keep a file if its directory is still needed from that pass, since deleting it would change the directory's mtime.
     const isNeeded = (old: Held): boolean =>
       needed.has(keyOf(old)) || needed.has(`${old.pass}/${parentOf(old.at ?? old.path)}`);
     const outdated = filtered(candidates, (old) => !isNeeded(old));

@@ -24,7 +24,7 @@ import {
 const ENTRIES_MAX = 1_000_000;
 /** The system's limit of 4,096 bytes must leave room for the backup directory. */
 const PATH_BYTES_MAX = 3_000;
-/** Of all paths of a list together. */
+/** The limit for all paths of a list together. */
 const PATHS_BYTES_MAX = 200_000_000;
 const LINE_CHARS_MAX = 32 << 10;
 const LINES_AT_ONCE = 250;
@@ -47,7 +47,10 @@ export interface Entry {
   readonly mtime: string;
   /** Equal for hard links of one file, and otherwise empty. */
   readonly group: string;
-  /** While it is the same, so are content and metadata. Empty if that cannot be told. */
+  /**
+   * A change key, made of boot, device, inode and ctime. While it is the same, so are content and metadata. Empty if a
+   * change could go unnoticed.
+   */
   readonly stamp: string;
   /** In a stored set: the checksum of content and metadata. */
   readonly sum?: string | undefined;
@@ -55,7 +58,7 @@ export interface Entry {
 
 export interface Offered {
   readonly entry: Entry;
-  /** In the sender's list, which may be in any order. The backup node asks for a file by it. */
+  /** The entry's index in the sender's list, which may be in any order. The backup node requests a file by this number. */
   readonly position: number;
 }
 
@@ -67,9 +70,15 @@ export interface Listing extends List<Offered> {
   readonly offersSums: boolean;
 }
 
-/** A sender that answers {@link SUMS_REQUEST} adds this to the first entry of its list. Nodes of 0.6.0 neither do nor ask. */
+/**
+ * A sender that answers {@link SUMS_REQUEST} adds this to the first entry of its list. Nodes of 0.6.0 neither offer nor
+ * request checksums.
+ */
 const SUMS_OFFER = { offersSums: true } as const;
-/** The backup node may send a list with only this value before the positions that it wants. It gets the checksums of small files. */
+/**
+ * The backup node may send a list with only this value before it requests files. The sender then answers with the
+ * checksums of small files.
+ */
 export const SUMS_REQUEST = "sums";
 
 type Lines = AsyncIterable<readonly string[]>;
@@ -90,7 +99,7 @@ export function nameOf(path: string): string {
   return quotedPath(pathText(Buffer.from(path || ".", "latin1")));
 }
 
-/** Whether two files look alike. That proves nothing about their content. */
+/** Whether two files have the same type, mtime and size. That proves nothing about their content. */
 export function looksSame(a: Entry, b: Entry): boolean {
   return a.type === b.type && a.mtime === b.mtime && (a.type !== "f" || a.size === b.size);
 }
@@ -109,8 +118,8 @@ export function mustFit(count: number, path: string, pathsBytes: number): void {
 }
 
 /**
- * Returns a test for the entries of a list, one after the other. If all pass, the list is sorted, and each path occurs once,
- * after its parent, which is a directory. So none leads out, or through a link.
+ * Returns a test to call for each entry of a list in turn. If all pass, the list is sorted, and each path occurs once,
+ * after its parent directory. So no path leads out of the root, or through a symlink.
  */
 function treeTest(): (entry: Entry) => boolean {
   const ancestors = new Ancestors();
@@ -183,12 +192,12 @@ export function readListAsStored<T>(path: string, spool: Spool): Promise<Spooled
   return spooled(linesOf(chunksIn(path)), spool);
 }
 
-/** Sorts it, because 0.6.0 has stored lists in the order of `find`. */
+/** Reads a stored list and sorts it, because 0.6.0 stored lists in the order of `find`. */
 export function readList<T extends Placed>(path: string, spool: Spool): Promise<Spooled<T>> {
   return sortByPath(decoded<T>(linesOf(chunksIn(path))), spool);
 }
 
-/** A list for a connection that carries more afterwards: parts with their lengths, and then an empty one. */
+/** Encodes a list for a connection that carries other data afterwards: length-prefixed frames, ended by an empty one. */
 export async function* framed(values: Sequence<unknown> | Encoded): AsyncIterable<Uint8Array> {
   for await (const chunk of encoded(values))
     for (let at = 0; at < chunk.length; at += CHUNK_BYTES / 2) {
@@ -238,7 +247,8 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
       return textOf(lines);
     }),
   );
-  // Other fields would pass for the backup node's own.
+  // Copy only the known fields, so that a sender cannot inject those that the backup node sets itself, such as `pass` and
+  // `at`.
   const own = picked(
     sent,
     ({ path, type, size, usedBytes, mtime, group, stamp, sum }, position) => ({
@@ -247,17 +257,21 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
     }),
   );
   const root = await firstIn(sent);
-  // A backup node of 0.6.0 copies the offer into a set's index, but the sender of a stored set answers no request for checksums.
+  // Ignore the offer in a stored backup's list (its root has a `sum`): 0.6.0 copied the flag into its index, but that
+  // sender gives no checksums.
   const offersSums = root !== undefined && "offersSums" in root && root.sum === undefined;
   const facts = { length: sent.length, unstamped, offersSums };
-  // A replica may be waiting, so only a list in another order, as from 0.6.0, is sorted and checked again.
+  // A replica may be paused, so sort and check again only if the list is out of order, as from 0.6.0.
   if (isSortedTree && sent.length > 0) return { ...own, ...facts };
   const listing = await spool.sort(own, ({ entry }) => sortKey(entry.path));
   await mustBeTree(picked(listing, ({ entry }) => entry));
   return { ...listing, ...facts };
 }
 
-/** What follows the lists. If the connection fails, the signal of the work ends the program that reads this. */
+/**
+ * The rest of the connection, after the lists. Its errors are ignored, since the work's signal then stops the program
+ * that reads it.
+ */
 export function restOf(reader: ByteReader): Readable {
   return Readable.from(reader.rest(), { objectMode: false }).on("error", () => {});
 }

@@ -10,16 +10,19 @@ import { namesOf, type Entry } from "./listing.ts";
 import { picked, type List } from "./spool.ts";
 import { Totals } from "./totals.ts";
 
-/** rsync would copy all entries of `.`. It copies just the root for any name below it, even for one that is missing. */
+/**
+ * A nonexistent name that stands for the root. For `.`, rsync would copy all its entries; for a missing name below it,
+ * only the root itself.
+ */
 const BELOW_ROOT = `.skep-${newId(systemRandom)}`;
 
 /**
- * A directory is copied without its entries. Hard links are made later, and so are not asked for.
- * Without `--trust-sender`, each name is compared with the whole list. The target is always empty, or has only directories.
+ * Directories are copied without their entries, and hard links are made later. `--trust-sender` avoids comparing each
+ * name with the whole list; it is safe because the target is empty or has only directories.
  */
 const LISTED = "--no-recursive --from0 --ignore-missing-args --trust-sender";
 
-/** Looking for holes is slow, and makes some where the original has none. */
+/** Uses `--sparse` only if a file has holes, because it is slow, and makes holes where the original has none. */
 function sparseFor({ hasHoles }: Totals): readonly string[] {
   return hasHoles ? ["--sparse"] : [];
 }
@@ -44,7 +47,10 @@ export function optionsForAll(files: Totals): readonly string[] {
   return sparseFor(files);
 }
 
-/** Like {@link copyNamed}, for a directory that tasks can change: {@link send} lets no link lead out of it. Writes the file `list`. */
+/**
+ * Like {@link copyNamed}, for a directory that tasks can change: it reads through {@link send}, which no symlink can
+ * lead out of. Writes the file `list`.
+ */
 export async function copyConfined(
   files: List<Entry>,
   { from, to, list }: { readonly from: string; readonly to: string; readonly list: string },
@@ -71,7 +77,7 @@ async function pullConfined(
   good: readonly number[],
 ): Promise<void> {
   using run = linked(signal);
-  // Whole files are fetched, so the requests are hardly more than the list.
+  // No backpressure is needed: whole files are fetched, so the requests are hardly larger than the list.
   const requests = new PassThrough();
   const answers = Readable.from(send(from, requests, run.signal), { objectMode: false });
   answers.on("error", (error) => run.abort(error));
@@ -87,7 +93,10 @@ async function pullConfined(
   }
 }
 
-/** Copies `files` and the directories above them, on this node. It would follow links above them, so no task may reach `from`. */
+/**
+ * Copies `files` and their parent directories on this node. rsync follows symlinks in those parents, so no task may be
+ * able to write to `from`.
+ */
 export async function copyNamed(
   files: List<Entry>,
   { from, to, list }: { readonly from: string; readonly to: string; readonly list: string },

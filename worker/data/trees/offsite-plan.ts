@@ -1,4 +1,7 @@
-/** How restic must look for changes so that it misses none, and which files it then reads. Changes nothing. All lists are sorted by path. */
+/**
+ * Plans restic's backup of an incremental backup: which change detection misses no change, and which files restic then
+ * reads. Changes nothing. All lists are sorted by path.
+ */
 import type { Head } from "../../../contract/offsite/tree-copy.ts";
 import type { Detection } from "../../../programs/restic.ts";
 import { KeyTable } from "./key-table.ts";
@@ -7,7 +10,7 @@ import { Cursor, firstLinks, type Placed } from "./path-order.ts";
 import { filtered, firstIn, mapped, picked, type List, type Spool, type Spooled } from "./spool.ts";
 import { distinct, Totals } from "./totals.ts";
 
-/** restic reads holes, and each name of a file. The limit is `bytes`, and `times` the size on disk. */
+/** restic reads holes, and each hard link of a file, in full. It may read at most `bytes` plus `times` the size on disk. */
 const READ_MAX = { bytes: 2 ** 30, times: 4 };
 /** The years 1 to 9999. restic changes other times, and would read such a file again and again. */
 const SECONDS = { min: -62_135_596_800, max: 253_402_300_799 };
@@ -17,16 +20,19 @@ export type PlannedFile = Omit<Head, "head" | "parts">;
 export interface OffsitePlan {
   readonly detection: Detection;
   readonly files: List<PlannedFile>;
-  /** Those that must be verified, because restic reads them or the parent lacks their headers. Each has all its names. */
+  /**
+   * The files to verify, because restic reads them or the parent snapshot lacks their tar headers. All their hard links
+   * are included.
+   */
   readonly fresh: List<Entry>;
 }
 
-/** The totals of all names of all regular files. */
+/** The totals of the regular files, counting each hard link separately as restic does. */
 export function contentOf(index: List<Entry>): Promise<Totals> {
   return Totals.of(filtered(index, ({ type }) => type === "f"));
 }
 
-/** Why an archive suits the set better; empty if it does not. */
+/** Why the backup should go off-site as an archive instead; empty if it need not. */
 export async function obstacleIn(index: List<Entry>): Promise<string> {
   const { bytes } = await Totals.of(distinct(index));
   if ((await contentOf(index)).size > READ_MAX.bytes + READ_MAX.times * bytes)
@@ -38,8 +44,9 @@ export async function obstacleIn(index: List<Entry>): Promise<string> {
 }
 
 /**
- * The checksums say what has changed. restic gets the weakest test that finds all of that, so a parent from another backup node
- * serves too. Inode numbers are compared, not trusted, because they are used again.
+ * Finds the changed files by checksum, and chooses restic's cheapest change detection that finds them all. So a parent
+ * snapshot from another backup node works too. An equal inode number does not prove a file unchanged, since the numbers
+ * are reused.
  * @param inodes the present inode of each path
  * @param parent the files of the parent snapshot; empty if there is none
  */
@@ -79,7 +86,7 @@ export async function planOffsite(
       entry.type === "f" && old && old.sum !== entry.sum && looksSame(entry, { ...entry, ...old });
     if (isDisguised) detection = old.inode === file.inode ? "none" : "inodes";
   }
-  // By the first name of each file.
+  // The files to verify, by the path of each one's first hard link.
   const freshFiles = new KeyTable();
   const rows = await spool.keep(
     mapped(compared(), ({ entry, file, old }) => {

@@ -1,4 +1,8 @@
-/** Copies a tree that this node keeps to the off-site repository. Only what has changed since the parent snapshot is read. */
+/**
+ * Copies a tree (an incremental backup on this node) to the off-site repository with restic. Only files that changed
+ * since the parent snapshot ("fresh" files) are read. Each file's tar header ("head") is saved too, so that a restore
+ * can rebuild the exact archive.
+ */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import {
@@ -40,7 +44,7 @@ interface Job {
   readonly work: OffsiteTreeWork;
   readonly restic: Restic;
   readonly scratch: string;
-  /** Returns the error to report. */
+  /** Marks the tree as damaged, and returns the error to throw. */
   readonly noteDamage: (damage: Damage) => Promise<SwarmError>;
   readonly onProgress: (doneBytes: number) => void;
   readonly signal: AbortSignal;
@@ -51,7 +55,7 @@ async function mustBeIntact(job: Job, files: List<Entry>): Promise<void> {
   if (damage) throw await job.noteDamage(damage);
 }
 
-/** The headers of those fresh files that are as the index says. */
+/** The tar headers of the fresh files that match the index. */
 async function* freshHeads(job: Job, plan: OffsitePlan): AsyncIterable<Head> {
   const planned = new Cursor(plan.files);
   for await (const member of readMembers(job.tree.data, plan.fresh, job.scratch, job.signal)) {
@@ -82,7 +86,10 @@ function limited(heads: AsyncIterable<Head>): AsyncIterable<Head> {
   });
 }
 
-/** The headers of fresh files are verified as they are read. The others are the parent's, so later damage here cannot reach them. */
+/**
+ * The tar headers of all files. Those of fresh files are read and verified. The others come from the parent snapshot,
+ * so that later damage on this node cannot affect them.
+ */
 async function* headsOf(job: Job, plan: OffsitePlan, parent: List<Head>): AsyncIterable<Head> {
   const read = await job.spool.keep(limited(freshHeads(job, plan)));
   const damage = await damageOf(await job.spool.keep(without(plan.fresh, read)));
@@ -117,7 +124,7 @@ async function save(job: Job, parentId: string): Promise<string> {
     job.onProgress,
     signal,
   );
-  // restic has read the fresh files by itself, perhaps hours after they were verified.
+  // Verify again: restic has read the fresh files itself, perhaps hours after the first verification.
   await mustBeIntact(job, plan.fresh);
   const content = await contentOf(index);
   const [files, bytes] = [content.count + 1, content.size + listBytes];
@@ -134,7 +141,8 @@ async function save(job: Job, parentId: string): Promise<string> {
 }
 
 /**
- * Returns the ID of a snapshot that has all of `tree`. A failure may leave others, which no marker will name.
+ * Returns the ID of a snapshot that has all of `tree`. A failure may leave other snapshots, which the leader never
+ * marks as complete.
  * @throws SwarmError `unimplemented` if the set must go as an archive, `invalid` if it or the repository is damaged
  */
 async function copyTree(
@@ -155,7 +163,7 @@ async function copyTree(
   await restic.open(signal);
   if (!(await restic.list([], signal)).some(({ id }) => id === work.witnessId))
     throw failedPrecondition("the repository's address leads to another place than on the leader");
-  // What a kill leaves of this goes with the set.
+  // Inside the tree's directory, so that leftovers of a killed process are deleted with the backup.
   const scratch = await mkdtemp(join(tree.dir, "offsite-"));
   const job = { tree, index, spool, work, restic, scratch, noteDamage, onProgress, signal };
   try {
@@ -163,7 +171,7 @@ async function copyTree(
     return await save(job, work.parentId).catch(async (error: unknown) => {
       const isFinal = signal.aborted || !isSwarmError(error) || error.code === "unimplemented";
       if (isFinal || work.parentId === "" || (await damageNoted()) !== "") throw error;
-      // The parent may have lost data. restic then reads files that nobody has verified.
+      // Retry without the parent. If the parent has lost data, restic reads files that were not verified.
       return save(job, "");
     });
   } catch (error) {

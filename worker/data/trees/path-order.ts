@@ -14,7 +14,7 @@ export interface Placed {
   readonly path: string;
 }
 
-/** A zero sorts before every byte of a name. */
+/** Replaces each slash by NUL, which sorts before every byte of a name. That gives depth-first order. */
 export const sortKey = (path: string): string => path.replaceAll("/", "\0");
 
 const SLASH = 0x2f;
@@ -49,7 +49,7 @@ export class Cursor<T extends Placed> {
   }
 
   async find(path: string): Promise<T | undefined> {
-    // Not an assertion, since the order may be that of another program.
+    // An error rather than an assertion, since the list may come from another program.
     if (precedes(path, this.#asked))
       throw new SwarmError("internal", "a list of files is out of order");
     this.#asked = path;
@@ -74,7 +74,7 @@ export function without<T extends Placed>(list: List<T>, others: List<Placed>): 
   });
 }
 
-/** The directories that lead to the present place in a sorted list. The root is always among them. */
+/** The stack of parent directories at the current position in a sorted list. The root is always included. */
 export class Ancestors {
   readonly #paths: string[] = [];
 
@@ -89,7 +89,10 @@ export class Ancestors {
   }
 }
 
-/** The hard links among `files`, with those of one file together: by `rankOf`, which is a digit, and then by path. */
+/**
+ * The hard links among `files`, grouped by file. Within a group they are sorted by `rankOf`, a single digit, and then
+ * by path.
+ */
 export function sortLinks<T extends Placed & { readonly group: string }>(
   files: List<T>,
   spool: Spool,

@@ -1,4 +1,7 @@
-/** Decides which files a pass has to fetch. Changes nothing. All lists are sorted by path. */
+/**
+ * Decides which files an rsync pass of an incremental backup has to fetch. Changes nothing. All lists are sorted by
+ * path. A file's `stamp` is a change key: while it is the same, the file is unchanged.
+ */
 import { KeyTable } from "./key-table.ts";
 import { isDirectory, looksSame, type Entry, type Listing, type Offered } from "./listing.ts";
 import { Ancestors, Cursor, firstLinks, parentOf, sortByPath, sortKey } from "./path-order.ts";
@@ -14,11 +17,14 @@ import {
 } from "./spool.ts";
 import { isSmall, MANY_FILES, type Summed } from "./sums.ts";
 
-/** A file of the volume that the backup node has. It is in the previous set, or in the directory of the pass that fetched it. */
+/**
+ * A file of the volume that the backup node already has: in the previous backup, or in the directory of the pass that
+ * fetched it.
+ */
 export interface Held extends Entry {
-  /** 0 = the previous set. */
+  /** The pass that fetched the file; 0 = the previous backup. */
   readonly pass: number;
-  /** Its path there, if that is another. */
+  /** The file's path in that directory, if it differs from `path`. */
   readonly at?: string | undefined;
   /** Its checksum, if the backup node has read it in the directory of its pass. */
   readonly readSum?: string | undefined;
@@ -34,7 +40,7 @@ interface Match extends Wanted {
   readonly same: Held | undefined;
 }
 
-/** The flags are by rank in the sender's sorted list. */
+/** The files to fetch. The flags are indexed by position in the sender's sorted list. */
 interface Choice extends Pick<Plan, "wanted"> {
   /** The directories above an entry that the backup node lacks. */
   readonly isAbove: Uint8Array;
@@ -43,28 +49,31 @@ interface Choice extends Pick<Plan, "wanted"> {
 
 /** What a pass does with an entry of the sender's list. A further hard link of a file may be neither kept nor wanted. */
 interface Step extends Wanted {
-  /** The file that makes it unnecessary to fetch this one. */
+  /** The file on the backup node that is reused instead of fetching this one. */
   readonly kept: Held | undefined;
-  /** True also for the directories above a file that is not kept. Of the hard links of one file, only the first is wanted. */
+  /**
+   * Whether the entry is fetched. That includes the parent directories of a fetched file, and only the first hard link
+   * of each file.
+   */
   readonly isWanted: boolean;
 }
 
 export interface Plan {
   readonly steps: List<Step>;
   readonly wanted: List<Wanted>;
-  /** Whether the sender's files are those of a stored set, and so recognised by their checksums instead of stamps. */
+  /** Whether the sender's files are a stored backup, and so are compared by checksum instead of stamp. */
   readonly isOfSet: boolean;
 }
 
-/** The checksums that the sender has taken after its scan. A match is as good as fetching the file. */
+/** The checksums that the sender computed after its scan. A file whose checksum matches need not be fetched. */
 export interface Comparison {
   readonly sums: List<Summed>;
   readonly keepsStamps: boolean;
 }
 
 /**
- * How many times faster a checksum compares a file than rsync does. The sender then reads all small files, which pays only
- * if at least the inverse share of the list needs a comparison.
+ * How many times faster a checksum compares a file than rsync does. The sender has to read all small files for it, so
+ * it pays only if at least 1/SUMS_GAIN of the list needs a comparison.
  */
 const SUMS_GAIN = 4;
 
@@ -84,7 +93,10 @@ function sumToMatch(old: Held | undefined, entry: Entry): string | undefined {
   return old.pass === 0 ? old.sum : old.readSum;
 }
 
-/** Whether to ask for a {@link Comparison}. While a replica waits, the files of a list with stamps are not even counted. */
+/**
+ * Whether to request a {@link Comparison}. In the last pass, while a replica is paused, it returns early if most files
+ * have stamps.
+ */
 export async function needsSums(
   listing: Listing,
   held: Spooled<Held>,
@@ -101,7 +113,10 @@ export async function needsSums(
   return false;
 }
 
-/** The held files that some of `lacking` are under another path. Each serves once: a further use would be a copy on the backup node, which is slower than to fetch the file. */
+/**
+ * Finds renamed files: those of `lacking` that the backup node has under another path. Each held file is used once,
+ * since a second use would need a local copy, which is slower than fetching the file.
+ */
 async function renamedAmong(
   lacking: AsyncIterable<Entry>,
   held: Spooled<Held>,
@@ -137,7 +152,7 @@ async function choose(matches: List<Match>, count: number, spool: Spool): Promis
   // The groups of hard links that are kept, and later also those that are wanted.
   const groups = new KeyTable();
   const above: { readonly path: string; readonly rank: number }[] = [];
-  // Whether these are wanted depends on entries that follow them.
+  // Directories and missing entries. Whether they are fetched depends on later entries, so a second loop decides.
   const open = await spool.keep(
     mapped(matches, ({ entry, position, old, same }, rank) => {
       const parent = parentOf(entry.path);
@@ -157,8 +172,9 @@ async function choose(matches: List<Match>, count: number, spool: Spool): Promis
 }
 
 /**
- * @param followsRenames whether a file is also recognised under another path. Only for what the previous set has: that a
- * pass has fetched the file that was scanned is confirmed by finding the same stamp at the same path again
+ * Plans one pass.
+ * @param followsRenames whether a file is also recognized under another path. That is safe only for the previous
+ * backup's files. A file that a pass fetched is confirmed only by finding the same stamp at the same path again
  */
 export async function planPass(
   listing: Listing,
@@ -198,7 +214,10 @@ export async function planPass(
   return { steps, wanted, isOfSet };
 }
 
-/** Directories cannot be shared, so each set fetches its own. */
+/**
+ * The previous backup's files that a new one can share. Directories cannot be hard-linked, so they are left out. Unless
+ * `isTrusted`, stamps and checksums are dropped, so that every file is compared.
+ */
 export function heldOf(index: List<Entry>, isTrusted: boolean): List<Held> {
   const doubt = isTrusted ? {} : { stamp: "", sum: undefined };
   return picked(index, (entry) =>
@@ -217,7 +236,7 @@ export interface Fetched {
   readonly keepsOlder?: boolean;
 }
 
-/** What the backup node has for a wanted entry, of which `file` has arrived. */
+/** What the backup node has for a wanted entry after the pass. `file` is what arrived, if anything. */
 function outcomeOf(
   { entry, old }: Step,
   file: Entry | undefined,
@@ -231,16 +250,16 @@ function outcomeOf(
     const usedBytes = hasChanged ? file.usedBytes : Math.min(size, entry.usedBytes);
     return { own: { ...entry, type, size, usedBytes, mtime, stamp, pass, readSum }, hasChanged };
   }
-  // It was renamed after the scan. The files that were in it then must not be lost.
+  // The directory did not arrive, so it was renamed after the scan. Keep the old one, or the files in it would be lost.
   if (old && isDirectory(old) && isDirectory(entry))
     return { own: { ...old, stamp: "" }, hasChanged: true };
   if (!keepsOlder || file || old?.type !== "f" || entry.type !== "f") return undefined;
-  // A file of a damaged set has no checksum, and must not be shared unread.
+  // A file from a damaged backup has no checksum, and must not be shared without a comparison.
   if (old.pass === 0 && !old.sum) return undefined;
   return { own: { ...old, group: entry.group, stamp: "" }, hasChanged: true };
 }
 
-/** What the backup node has of the sender's list after a pass. Like that list, it is a tree. */
+/** The entries of the sender's list that the backup node has after a pass. Each entry's parent directory is included. */
 export async function heldAfter(
   { steps }: Plan,
   fetched: Fetched,
@@ -263,7 +282,7 @@ export async function heldAfter(
     }
   }
   const all = await spool.keep(outcomes());
-  // All names of a file get it from the same place.
+  // All hard links of a file must come from the same source.
   const links = linked > 0 ? await firstLinks(all, spool, ({ own }) => Number(!own)) : undefined;
   async function* tree(): AsyncIterable<Held> {
     const firsts = links && new Cursor(links);

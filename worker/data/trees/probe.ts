@@ -1,4 +1,4 @@
-/** Finds out whether a node can take part in incremental sets. Where it cannot, the error is `unimplemented`. */
+/** Tests whether a node can send or store incremental backups. If it cannot, the error code is `unimplemented`. */
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { membersOf } from "../../../contract/volume-archive/members.ts";
@@ -12,7 +12,10 @@ import { pathIn } from "./listing.ts";
 import { firstIn, Spool } from "./spool.ts";
 import { sumsOf } from "./sums.ts";
 
-/** A file with all that a directory may fail to keep: an owner, nanoseconds, an attribute and an odd name. */
+/**
+ * A test file with everything that a file system may fail to preserve: an owner, nanoseconds, an extended attribute and
+ * an odd name.
+ */
 const NAME = "a:\xff\n";
 const RECORDS = {
   path: `./${NAME}`,
@@ -34,7 +37,7 @@ export async function mustHaveTools(signal: AbortSignal): Promise<void> {
     });
 }
 
-/** Returns what `dir` does not keep; empty if it keeps everything. */
+/** Returns what the file system of `dir` does not preserve; empty if it preserves everything. */
 async function lackOf(dir: string, signal: AbortSignal): Promise<string> {
   const records = Object.entries(RECORDS).map(
     ([key, text]) => [key, Buffer.from(text, "latin1")] as const,
@@ -55,7 +58,7 @@ async function lackOf(dir: string, signal: AbortSignal): Promise<string> {
   return first.ino === second.ino && second.nlink === 2 ? "" : "hard links";
 }
 
-/** Tries it in the new directory `dir`. */
+/** Throws unless the file system preserves all metadata of files. The test runs in `dir`, which it creates. */
 export async function mustHoldTrees(dir: string, signal: AbortSignal): Promise<void> {
   if (process.getuid?.() !== 0)
     throw new SwarmError(

@@ -1,4 +1,7 @@
-/** Lists a directory, and stamps the files whose next change is certain to show (decision 39). */
+/**
+ * Lists a directory for an incremental backup (decision 39). A file whose next change is certain to alter its ctime
+ * gets a `stamp`: a change key, which lets a later scan skip the file.
+ */
 import { mkdtemp, readFile, rmdir, stat, statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,14 +17,17 @@ import { sortByPath } from "./path-order.ts";
 import { mapped, type List, type Spool, type Spooled } from "./spool.ts";
 import { Totals } from "./totals.ts";
 
-/** ext4, XFS and Btrfs (statfs(2)). They update the ctime when a clean page of a mapping is written. */
+/**
+ * The file systems whose ctimes are reliable: ext4, XFS and Btrfs (statfs(2)). They update it even when a clean page is
+ * written through mmap.
+ */
 const EXACT_FILE_SYSTEMS = new Set([0xef53, 0x58465342, 0x9123683e]);
-/** A write sets the ctime when it begins. It is taken to have ended after this time, a sync and a scan. */
+/** A write sets the ctime when it begins. It is assumed to have ended after this time, plus a sync and a scan. */
 const WRITE_MS_MAX = 5_000;
 const FIELDS = "%y %D %i %n %s %b %T@ %C@ %P\\0";
 const RECORD = /^(\S) (\S+) (\S+) (\d+) (\d+) (\d+) (\S+) (\S+) (.*)$/s;
 const BLOCK_BYTES = 512;
-/** rsync reads and sends holes as zeros, while tar skips them. A volume with more than both of these gets an archive. */
+/** rsync sends holes as zeros, while tar skips them. A volume whose holes exceed both limits is backed up as an archive. */
 const HOLES_MAX = { bytes: 2 ** 30, timesData: 10 };
 /** Exit code of find: some file could not be read. */
 const INCOMPLETE = 1;
@@ -42,12 +48,15 @@ interface Attempt<T extends Entry> extends Scan<T> {
   readonly failure: string;
 }
 
-/** Directories vanish while their task runs. */
+/** Whether an error of find only says that something was deleted, which is normal while a task runs. */
 function hasOnlyVanished(message: string): boolean {
   return /^find: .*: No such file or directory$/.test(message);
 }
 
-/** All below `root` except sockets, which tar leaves out too, sorted by path. Follows no link below it, and stamps nothing. */
+/**
+ * All entries below `root`, sorted by path, except sockets, which tar omits too. It follows no symlink below `root`,
+ * and gives no stamps.
+ */
 export async function scan(root: string, spool: Spool): Promise<Scan> {
   return whole(await scanReadable(root, spool));
 }
@@ -86,7 +95,7 @@ async function scanAs<T extends Entry>(
   let rest = "";
   let pathsBytes = 0;
   let failure = "";
-  // The tool keeps only the end of its messages.
+  // Read stderr here, since `Tool` keeps only the last messages.
   const lines = createInterface(tool.child.stderr as Readable).on("error", () => {});
   lines.on("line", (line) => {
     if (!hasOnlyVanished(line)) failure ||= line;
@@ -130,7 +139,7 @@ function parsed(record: string): Found {
     path = "",
   ] = RECORD.exec(record) ?? [];
   const usedBytes = Math.min(Number(size), Number(blocks) * BLOCK_BYTES);
-  // The number of an inode may be used again during a scan, but not with the same times.
+  // The times are part of the key, because an inode number may be reused during a scan.
   const group = type !== "d" && Number(links) > 1 ? `${device}:${inode}:${ctime}:${mtime}` : "";
   return {
     path,
@@ -146,7 +155,7 @@ function parsed(record: string): Found {
   };
 }
 
-/** The clock that sets the times of files. */
+/** The time by the kernel's clock for file timestamps, read from a temporary directory. */
 async function kernelTimeMs(): Promise<number> {
   const probe = await mkdtemp(join(tmpdir(), "skep-time-"));
   try {
@@ -156,14 +165,17 @@ async function kernelTimeMs(): Promise<number> {
   }
 }
 
-/** Takes the time, and then makes all pages clean. A file that is older cannot change again without a new ctime. */
+/**
+ * Returns a "mark": the current time, after which all dirty pages are flushed. A file with an older ctime cannot change
+ * again, even through mmap, without getting a new one.
+ */
 export async function markOf(path: string, clock: Clock, signal: AbortSignal): Promise<string> {
   const mark = `${await kernelTimeMs()} ${clock.monotonic()}`;
   if (EXACT_FILE_SYSTEMS.has((await statfs(path)).type)) await syncDisk(path, signal);
   return mark;
 }
 
-/** The ctime before which files get stamps. If the clock was set back since the mark, so is this. */
+/** Files with a ctime before this get stamps. If the clock was set back since the mark, the limit moves back by as much. */
 export function settledBeforeMs(mark: string, nowMs: number, monotonicMs: number): number {
   const [markMs = Number.NaN, monotonicThenMs = Number.NaN] = mark.split(" ").map(Number);
   return Math.min(markMs, nowMs - (monotonicMs - monotonicThenMs)) - WRITE_MS_MAX;
@@ -175,7 +187,7 @@ function mustBeDense({ size, usedBytes: data }: Totals): void {
     throw new SwarmError("unimplemented", "the volume's files are mostly holes");
 }
 
-/** The files of a volume, with stamps for those that were at rest before `mark`. Sorted by path, unless any order will do. */
+/** The files of a volume, with stamps for those that last changed before `mark`. Sorted by path, unless `order` is "any". */
 export async function scanVolume(
   path: string,
   mark: string,
@@ -187,7 +199,8 @@ export async function scanVolume(
   const limitMs = async (): Promise<number> =>
     settledBeforeMs(mark, await kernelTimeMs(), clock.monotonic());
   const beforeMs = await limitMs();
-  // A power cut can keep a write and lose its ctime, and a disk can go back to a snapshot. So stamps last for one boot.
+  // Stamps include the boot ID, because a power cut can keep a write but lose its ctime, and a disk can be rolled back to
+  // a snapshot.
   const boot = isExact ? await readFile("/proc/sys/kernel/random/boot_id", "utf8") : "";
   let root: { readonly device: string; readonly scope: string } | undefined;
   let latestMs = -Infinity;
@@ -204,7 +217,7 @@ export async function scanVolume(
   }: Found): Entry => {
     root ??= { device, scope: sha256Hex(`${boot} ${device}`).slice(0, 12) };
     const ctimeMs = Number(ctime) * 1_000;
-    // With whole seconds, a clock that was set back could give the same ctime again.
+    // No stamp for a ctime in whole seconds, since a clock that was set back could produce the same value again.
     const isSettled = ctimeMs < beforeMs && !/\.0+$/.test(ctime);
     const isStamped = isExact && isSettled && device === root.device;
     if (isStamped) latestMs = Math.max(latestMs, ctimeMs);

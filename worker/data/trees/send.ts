@@ -1,4 +1,8 @@
-/** The sender's side of a pass: it sends its list of files, learns which are wanted, and serves those with rsync. */
+/**
+ * The sender's side of one pass of an incremental backup: it sends its file list, learns which files the backup node
+ * wants, and serves those with rsync. It may first copy them to a local "stage", so that paused tasks can resume
+ * sooner.
+ */
 import { mkdir, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
@@ -28,13 +32,13 @@ import { Spool, type List, type Spooled } from "./spool.ts";
 import { sumsOfSmall, type Summed } from "./sums.ts";
 import { Totals } from "./totals.ts";
 
-/** Less is sent about as fast as it is copied aside. */
+/** Below this size, sending the files is about as fast as staging them. */
 const STAGED_BYTES_MIN = 8 << 20;
 
-/** A pass sends from its stage after the volume was released, so another backup of the volume may begin meanwhile. */
+/** The stages being sent. The volume is released by then, so another backup of it may begin, and must not use the same stage. */
 const stagesInUse = new Set<string>();
 
-/** The volume is no longer read. */
+/** Tells the leader that the volume is no longer being read, so that its tasks can resume. */
 const RELEASED: AccessOutput = {
   kind: "progress",
   progress: make("WorkProgress", { step: "released" }),
@@ -49,13 +53,16 @@ export interface TreeSource {
   readonly path: string;
   /** The directory to read instead of `path`. */
   readonly clone: string | undefined;
-  /** The place for a copy of the wanted files, on the volume's file system. */
+  /** The directory for a local copy of the wanted files, on the volume's file system. */
   readonly stage: string | undefined;
   readonly mayStage: boolean;
   readonly mark: string;
 }
 
-/** The receiver takes a file that does not arrive for one that was being rewritten. Before the last pass, this leads to an archive. */
+/**
+ * Fails the pass for an unreadable file, which the backup node would mistake for one being rewritten. Before the last
+ * pass, this causes a fallback to an archive.
+ */
 function unreadable(message: string): never {
   throw new SwarmError("unimplemented", `rsync cannot copy everything: ${message}`);
 }
@@ -85,7 +92,10 @@ async function* offer(
   return isWanted.includes(1) ? entries.atRanks((at) => isWanted[at] === 1) : undefined;
 }
 
-/** A clone has new inodes. A stamp that the original still has shows that it was the same when it was cloned. */
+/**
+ * Scans a clone, whose new inodes give no useful stamps. Each file takes the stamp (change key) of its original, which
+ * proves that it has not changed since before the cloning.
+ */
 async function scanClone(
   clone: string,
   originals: List<Entry>,
@@ -104,7 +114,7 @@ async function scanClone(
   return { files: await spool.keep(stamped()), totals };
 }
 
-/** Returns false if that does not pay, or does not work. The files are then sent from where they are. */
+/** Copies the files to the stage. Returns false if that is not worthwhile or fails; they are then sent from the volume. */
 async function copyAside(
   files: List<Entry>,
   from: string,
@@ -127,7 +137,10 @@ async function copyAside(
   }
 }
 
-/** rsync takes a missing file for one that a task has deleted, so the loss of a stage must be noticed here. */
+/**
+ * Sends the staged files. It counts them before and after, since rsync would treat a lost one as deleted by a task, and
+ * succeed.
+ */
 async function* sendStaged(
   data: string,
   input: Readable,
@@ -150,7 +163,7 @@ export async function* sendVolume(
   const own = stage && !stagesInUse.has(stage) ? stage : undefined;
   if (own) stagesInUse.add(own);
   try {
-    // A swarmd that was killed may have left one.
+    // A killed swarmd may have left a stage behind.
     if (own) await removeAll(own, signal);
     const reader = new ByteReader(input);
     await using spool = new Spool(signal);

@@ -1,6 +1,7 @@
 /**
- * Keeps and sorts long lists outside the heap, as compressed and encrypted blocks of JSON lines in a file without a name. The
- * event loop gets a turn after each block that is read or written, so the data process notices an abort, and serves its other jobs.
+ * Stores and sorts long lists outside the heap, as compressed and encrypted blocks of JSON lines in an unlinked
+ * temporary file. It yields to the event loop after each block, so that the process notices an abort and serves its
+ * other jobs. A value's "rank" is its position in a list.
  */
 import { createCipheriv, randomBytes } from "node:crypto";
 import fs, { type FileHandle } from "node:fs/promises";
@@ -26,7 +27,7 @@ export interface SpoolLimits {
   readonly pageBytes: number;
   /** How much is sorted in one step. */
   readonly runChars: number;
-  /** The blocks that stay in memory, so that the lists of a small volume need no file. */
+  /** This much stays in memory, so that the lists of a small volume need no file. */
   readonly memoryBytes: number;
 }
 
@@ -39,7 +40,7 @@ const LIMITS: SpoolLimits = {
 
 /** Can be read any number of times, and left at any point. */
 export interface List<T> extends AsyncIterable<T> {
-  /** Keeps a generator, which would seem empty the second time, from passing for a list. */
+  /** A brand that keeps a generator, which would seem empty when read again, from being used as a list. */
   readonly isRepeatable: true;
 }
 
@@ -63,7 +64,10 @@ interface Extent {
   readonly file: FileHandle;
   readonly at: number;
   readonly sizes: readonly number[];
-  /** Never stored. The file may be on a disk that is less protected than the volume, and its blocks outlast it there. */
+  /**
+   * The encryption key, kept only in memory. The file's disk may be less protected than the volume's, and deleted
+   * blocks remain on it.
+   */
   readonly key: Buffer;
 }
 
@@ -278,7 +282,7 @@ export class Spool implements AsyncDisposable {
 
   async #add(blocks: Blocks, text: string): Promise<void> {
     await this.#turn();
-    // A copy, because the result is a part of a larger buffer.
+    // Copy the result, which would otherwise keep a larger buffer alive.
     blocks.waiting.push(Buffer.from(zstdCompressSync(text, COMPRESSION)));
     if (sumOf(blocks.waiting.map(({ length }) => length)) >= this.#limits.pageBytes)
       await this.#endPage(blocks);
@@ -363,7 +367,7 @@ async function namelessFile(): Promise<FileHandle> {
     await fs.unlink(path);
     return file;
   } catch (error) {
-    // With a name, the file would take room after the work.
+    // Do not use a file that cannot be unlinked, since it would keep taking space after the work.
     await file.close();
     throw error;
   }

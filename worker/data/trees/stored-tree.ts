@@ -1,4 +1,7 @@
-/** One volume of an incremental set: `data/` has its files, `index.gz` their checksums, and `set.json` its origin. */
+/**
+ * A tree is an incremental backup of one volume: `data/` has its files, `index.gz` their checksums, and `set.json` its
+ * origin. Unchanged files are hard links shared with other trees.
+ */
 import { join } from "node:path";
 import { linked } from "../../../lib/abort.ts";
 import { withManifest } from "../../../contract/volume-archive/archive.ts";
@@ -21,7 +24,7 @@ import { filtered, firstIn, picked, Spool, type List, type Spooled } from "./spo
 import { sumsOf, UNREADABLE_IS_MISSING } from "./sums.ts";
 
 export const TREE_FORMAT = 1;
-/** The share of a set that the next backup reads again, within limits. */
+/** The fraction of a tree that each following backup reads again to find damage, within limits. */
 const REREAD = { share: 1 / 30, bytesMin: 64 << 20, bytesMax: 32 * 2 ** 30 };
 /** Opening a file takes as long as reading this much. */
 const OPEN_BYTES = 16 << 10;
@@ -34,7 +37,7 @@ export interface Damage {
   readonly entries: List<Entry>;
 }
 
-/** The files that the index does not have. */
+/** Files in the tree that its index does not list. */
 interface Strays {
   count: number;
   first?: string;
@@ -54,7 +57,10 @@ export async function damageOf(
   };
 }
 
-/** The files from `start` on, in a circle, that make up one share. They keep the order of the index. */
+/**
+ * The files to read again: one {@link REREAD} share of the tree from position `start` on, wrapping around. They keep
+ * the index's order.
+ */
 export async function shareOf(
   index: Spooled<Entry>,
   start: number,
@@ -108,7 +114,10 @@ export class StoredTree {
     };
   }
 
-  /** @throws SwarmError `invalid` if it is damaged, which is then noted */
+  /**
+   * Reads the tree's index.
+   * @throws SwarmError `invalid` if the index is damaged; the tree is then marked as damaged
+   */
   async index(spool: Spool): Promise<Spooled<Entry>> {
     const { format } = await this.facts();
     if (format > TREE_FORMAT) throw newerFormat(`backup ${this.id}`, format, TREE_FORMAT);
@@ -117,14 +126,14 @@ export class StoredTree {
       await mustBeTree(index);
       return index;
     } catch (error) {
-      // These say nothing about the file.
+      // These errors do not show that the index is damaged.
       if (spool.signal.aborted || isSwarmError(error, "unavailable")) throw error;
       if (isErrnoException(error, "EMFILE", "ENFILE", "ENOMEM", "EACCES")) throw error;
       throw await this.noteDamage(`its index cannot be read (${messageOf(error)})`);
     }
   }
 
-  /** Returns the error to report. */
+  /** Marks the tree as damaged, and returns the error to throw. */
   async noteDamage(text: string): Promise<SwarmError> {
     if (!(await exists(this.dir)))
       return new SwarmError("not-found", `backup ${this.id} was removed`);
@@ -162,7 +171,7 @@ export class StoredTree {
     }
     const changed = await spool.keep(unlike());
     if (strays.count > 0) strays.first = (await firstIn(without(files, index)))?.path ?? "";
-    // A file that the scan has found is not below a link.
+    // Read only files that the scan has found, since their paths lead through no symlink.
     const read = without(share, changed);
     const sums = new Cursor(await sumsOf(this.data, read, scratch, spool));
     async function* bad(): AsyncIterable<Entry> {
@@ -182,7 +191,7 @@ export class StoredTree {
   }
 
   /**
-   * The set as an archive. It gets its end and its manifest only if `onDamage`, which throws, was not needed.
+   * The tree as an archive. If it is damaged, `onDamage` throws before the archive's end and manifest are sent.
    * @param chosen limits it to one file or folder, with the directories above it
    */
   async *archive(
@@ -204,7 +213,7 @@ export class StoredTree {
       const members =
         chosen === "" ? ["."] : ["--no-recursion", "--null", "--no-unquote", "-T", "-"];
       const names = chosen === "" ? undefined : namesOf(index);
-      // A file seems to change when another set links it. The checksums decide.
+      // Ignore tar's "file changed" warnings, which a new hard link from another tree causes. The checksums decide.
       const tar = pack(
         this.data,
         () => {},
@@ -213,7 +222,7 @@ export class StoredTree {
         names,
       );
       yield* withManifest(verifying(tar, index, onDamage, spool), origin);
-      // All of it is sound, so the fault has passed.
+      // The whole tree was read without damage, so the earlier fault was transient.
       if (chosen === "" && damage !== "") await this.#marks.clear(this.dir);
     } finally {
       link.abort();
@@ -230,7 +239,7 @@ async function* verifying(
 ): AsyncIterable<Uint8Array> {
   const entries = new Cursor(picked(index, (entry, rank) => ({ path: entry.path, entry, rank })));
   const good = new Uint8Array(index.length);
-  // The groups of hard links that have begun, and each with its first name if that file is sound.
+  // The hard-link groups seen so far, and the first path of each group whose content was sound.
   const [groups, firstNames] = [new KeyTable(), new KeyTable()];
   const strays: Strays = { count: 0 };
   const isGood = (member: Member, { path, group, sum }: Entry): boolean => {

@@ -1,4 +1,7 @@
-/** The checksums of a tree's files. They are taken from the archive that tar makes of it, so they cover what a restore gets. */
+/**
+ * Checksums of the files of an incremental backup. They are computed from tar's archive of the files, so they cover
+ * exactly what a restore gets.
+ */
 import { join } from "node:path";
 import { membersOf, type Member } from "../../../contract/volume-archive/members.ts";
 import { linked } from "../../../lib/abort.ts";
@@ -10,7 +13,7 @@ import { sortByPath, sortLinks, type Placed } from "./path-order.ts";
 import { batchesOf, mapped, type List, type Sequence, type Spool, type Spooled } from "./spool.ts";
 
 export const UNREADABLE_IS_MISSING = "--ignore-failed-read";
-/** For one run of tar, which remembers the name of each file in case a hard link follows. */
+/** The limit for one run of tar, which keeps every file's name in memory in case a hard link follows. */
 const FILES_AT_ONCE = 10_000;
 /** Above this size, the faster hash of rsync outweighs what its comparison costs for each file. */
 const SMALL_BYTES_MAX = 64 << 10;
@@ -25,15 +28,16 @@ export const isSmall = (entry: Entry): boolean =>
   !isDirectory(entry) && entry.size <= SMALL_BYTES_MAX;
 
 /**
- * The checksums of the small ones among the `files` of `root`, sorted by path. tar walks `root` itself, as for an archive, and so
- * follows no link that a task puts there. A file may get no checksum, and none gets one if tar fails.
+ * The checksums of the small `files` of `root`, sorted by path. tar walks `root` itself, and so follows no symlink that
+ * a task creates. Some files may get no checksum, and none does if tar fails.
  */
 export async function sumsOfSmall(
   root: string,
   files: Spooled<Entry>,
   spool: Spool,
 ): Promise<Spooled<Summed>> {
-  // Each line is a name. A large file whose name has a line break is just read in vain.
+  // The exclude list has one name per line. A large file with a newline in its name cannot be excluded, and is read
+  // needlessly.
   const large = mapped(files, (file) =>
     isDirectory(file) || isSmall(file) || file.path.includes("\n")
       ? undefined
@@ -53,7 +57,7 @@ export async function sumsOfSmall(
   } catch (error) {
     spool.signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
-    // rsync then meets the same files, and its failures are reported.
+    // Go on without checksums: rsync then reads the same files, and reports any lasting error.
     return await spool.keep([]);
   } finally {
     run.abort();
@@ -81,7 +85,7 @@ export async function sumsOf(
   scratch: string,
   spool: Spool,
 ): Promise<List<Summed>> {
-  // With its names together, a file is read only once.
+  // List the hard links of each file together, so that tar reads its content only once.
   async function* names(): AsyncIterable<Placed> {
     let hasLinks = false;
     for await (const { path, group } of files)

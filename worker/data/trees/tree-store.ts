@@ -1,4 +1,4 @@
-/** The incremental sets that this node keeps, as `volume-trees/ID/` in a backup directory (decision 39). */
+/** The incremental backups ("trees") that this node stores, as `volume-trees/ID/` in a backup directory (decision 39). */
 import { dirname, join, resolve } from "node:path";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
@@ -48,11 +48,14 @@ const HEADER_BYTES = 1_536;
 export interface TreeDirs {
   /** The backup directory to which new sets go. */
   readonly dir: string;
-  /** All that may have sets. */
+  /** All backup directories that may contain trees. */
   readonly dirs: readonly string[];
 }
 
-/** What swarmd does for the data process. A mark that no disk takes must outlast that process. */
+/**
+ * The calls that the data process makes to its parent, swarmd. Damage marks are kept there, since one that no disk
+ * accepts must outlive the data process.
+ */
 export interface ParentCalls extends Pick<DraftModules, "mustHaveRoom"> {
   readonly marks: Marks;
 }
@@ -63,14 +66,17 @@ export interface TreeModules extends DraftModules, ParentCalls {
 
 const rootIn = (dir: string): string => resolve(dir, "volume-trees");
 
-/** Files keep their owners and modes, and may be devices or setuid programs. So only swarmd's user may reach them. */
+/**
+ * Makes `root` accessible only to swarmd's user, and returns whether it is. Stored files keep their owners and modes,
+ * and may be devices or setuid programs.
+ */
 async function isPrivate(root: string): Promise<boolean> {
   if (((await lstat(root)).mode & 0o077) !== 0) await chmod(root, 0o700).catch(() => {});
   const found = await lstat(root);
   return found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0;
 }
 
-/** `read` and `step` go through all files of a set, so only the data process calls them. */
+/** `read` and `step` visit every file of a tree, so only the data process may call them, never swarmd's main thread. */
 export class TreeStore {
   /** Where new sets go. */
   readonly #root: string;
@@ -117,7 +123,7 @@ export class TreeStore {
 
   async remove(id: string, signal?: AbortSignal): Promise<void> {
     for (const root of await existing(this.#roots, (one) => join(one, checked(id)))) {
-      // Half a set must never be listed.
+      // Rename before deleting, so that a half-deleted tree is never listed.
       const doomed = join(root, UNFINISHED, `removed-${newId(this.#modules.random)}`);
       await mkdir(dirname(doomed), { recursive: true, mode: 0o700 });
       await rename(join(root, id), doomed).catch(orElse(undefined));
@@ -213,10 +219,14 @@ export class TreeStore {
     return ids.toReversed().map((one) => this.#treeIn(root, one));
   }
 
-  /** Other data under the same names may be another team's, and shares nothing. */
+  /**
+   * The earlier tree whose files the new one shares. It must have the same data ID and team, since other data under
+   * this name may be another team's.
+   */
   async #basisFor(backup: StoredBackup, replaces: boolean): Promise<StoredTree | undefined> {
     const all = await this.#beside(this.#root, backup.id);
-    // Sets are repaired from the newest to the oldest, so that each shares its files with the next one again.
+    // For a repair, prefer the next newer tree. Repairs run from the newest to the oldest, so neighbours share their files
+    // again.
     const later = replaces ? all.filter(({ id }) => id > backup.id).toReversed() : [];
     for (const tree of [...later, ...all]) {
       const { format, runtime, dataId, teamId } = await tree.facts();
@@ -227,7 +237,10 @@ export class TreeStore {
     return undefined;
   }
 
-  /** Reads a share of `tree` again. If it has any damage, each of its files is compared with the sender's before it is shared. */
+  /**
+   * Verifies a part of `tree`, and returns the files that a new tree can share. If it has any damage, each file is
+   * compared with the sender's first.
+   */
   async #check(
     tree: StoredTree,
     draft: Draft,
@@ -246,13 +259,13 @@ export class TreeStore {
     return { held, rereadFrom: (facts.rereadFrom + share.length) % index.length };
   }
 
-  /** Notes it in all sets that share a damaged file. Returns the error to report. */
+  /** Marks `tree`, and every tree that shares a damaged file with it, as damaged. Returns the error to throw. */
   async #noteDamage(
     tree: StoredTree,
     { text, entries }: Damage,
     signal: AbortSignal,
   ): Promise<SwarmError> {
-    // First, because a failing disk may end the search.
+    // Mark this tree first, because a failing disk may abort the search for others.
     const error = await tree.noteDamage(text);
     const [inodes, sums] = [new KeyTable(), new KeyTable()];
     for await (const { inode } of tree.inodesOf(entries)) inodes.set(inode);
@@ -296,7 +309,7 @@ export class TreeStore {
     await replaceFile(join(built, "set.json"), `${JSON.stringify(facts)}\n`);
     const target = this.#treeIn(this.#root, backup.id);
     await mkdir(dirname(target.dir), { recursive: true, mode: 0o700 });
-    // The name is the commit, so all else is on disk before it.
+    // The rename commits the tree, so everything else must be on disk first.
     for (const path of [join(built, "index.gz"), built]) await syncPath(path);
     if (replaces) {
       const damaged = await this.open(backup.id);
@@ -324,7 +337,10 @@ async function indexIfAny(tree: StoredTree, spool: Spool): Promise<Spooled<Entry
   }
 }
 
-/** Nodes may share a directory, so another node may have just written the same backup. */
+/**
+ * Throws unless the existing tree has the same content. Nodes may share a directory, so another may have just written
+ * the same backup.
+ */
 async function mustBeSame(tree: StoredTree, index: Spooled<Entry>, spool: Spool): Promise<void> {
   const stored = await tree.index(spool);
   const cursor = new Cursor(stored);
