@@ -310,7 +310,7 @@ export async function removeBackup(
   // An inherited copy was written by the swarm that this one was restored from. If that restore was a rehearsal, the
   // original swarm still needs it.
   const isInherited = (file: StoredBackup): boolean => file.isInherited && request.node !== OFFSITE;
-  // An off-site copy below the minimum age stays, so that one mistaken command cannot delete a set everywhere.
+  // An off-site copy below the minimum age stays, so that one mistaken command cannot delete a backup set everywhere.
   const minAgeMs = minAgeMsIn(modules.store.view);
   const isYoung = (file: StoredBackup): boolean =>
     file.nodeId === OFFSITE &&

@@ -1,4 +1,4 @@
-/** When a restore drill is due, and the only writer of `Service.drill_status`. */
+/** Decides when a restore drill is due. It is also the only writer of `Service.drill_status`. */
 import { isDue } from "../../lib/schedule.ts";
 import { make } from "../../proto/codec.ts";
 import type { DrillStatus, Service } from "../../proto/generated.ts";

@@ -18,7 +18,7 @@ import {
   handOver,
   noteGivenUp,
   noteSwitched,
-  noteWithdrawn,
+  noteRecoveryTarget,
 } from "../volumes/records/operation-records.ts";
 import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../volumes/replicas.ts";
 import { untilStored } from "../node-work/until-stored.ts";
@@ -165,11 +165,11 @@ export class Switch implements Disposable {
    * Marks the target volumes as superseded until {@link Switch.handOver}. If the recovery is interrupted between two
    * volumes, no replica then starts on a partly restored set.
    */
-  async withdraw(all: readonly Refilled[]): Promise<void> {
+  async supersedeTargets(all: readonly Refilled[]): Promise<void> {
     await this.#modules.store.update(
       (tx) => {
         mustStillBeLost(tx.view, this.#group);
-        for (const { copy, to } of all) noteWithdrawn(tx, to, copy.dataId);
+        for (const { copy, to } of all) noteRecoveryTarget(tx, to, copy.dataId);
       },
       decidedBy(OCCASION, this.#client.signal),
     );

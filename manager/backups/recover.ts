@@ -60,7 +60,7 @@ class Recovery {
   readonly #request: RecoveryOperation;
   readonly #backups: readonly StoredBackup[];
   /** Why the list of off-site copies may be incomplete. */
-  readonly #doubt: string | undefined;
+  readonly #offsiteError: string | undefined;
   readonly #modules: DataModules;
   readonly #client: Client;
 
@@ -72,7 +72,7 @@ class Recovery {
   ) {
     this.#request = request;
     this.#backups = completeAmong(backups);
-    this.#doubt = unasked.find(({ nodeId }) => nodeId === OFFSITE)?.reason;
+    this.#offsiteError = unasked.find(({ nodeId }) => nodeId === OFFSITE)?.reason;
     this.#modules = modules;
     this.#client = client;
   }
@@ -85,7 +85,7 @@ class Recovery {
     for (const copy of whole.copies) this.#refuseIfOutdone(copy);
     const lacking = whole.copies.filter((copy) => this.#filesOf(copy).length === 0);
     const group = { ...whole, copies: whole.copies.filter((copy) => !lacking.includes(copy)) };
-    // Many images declare a volume that they never fill, and a set may lack it.
+    // Many images declare a volume that they never fill, and a backup set may lack it.
     const missed = lacking.filter(({ name, isEmpty }) => !(isEmpty && isImageVolume(name)));
     const lack = missed.map((copy) => this.#noBackup(copy)).join(", ");
     if (group.copies.length === 0 && lack === "") return;
@@ -173,9 +173,9 @@ class Recovery {
   }
 
   #noBackup({ name }: VolumeCopy): string {
-    return this.#doubt === undefined
+    return this.#offsiteError === undefined
       ? `volume ${name} has no backup`
-      : `volume ${name} may have a backup off-site, but ${this.#doubt}`;
+      : `volume ${name} may have a backup off-site, but ${this.#offsiteError}`;
   }
 
   /** The backups from which the copy should be recovered, the best first. */
@@ -257,7 +257,7 @@ class Recovery {
       // 3. The order matters: stop the replicas, mark the target volumes as superseded, exchange the data, and only then
       // assign the volumes. If the leader is lost in between, no replica starts on a partly restored set.
       await change.stop(this.#request.nodeId);
-      await change.withdraw(all);
+      await change.supersedeTargets(all);
       for (const { copy, to } of all) {
         const labels = labelsOf(modules.store.view, group, copy);
         await commitIncoming(to, { overwrite: true, labels }, modules, client);

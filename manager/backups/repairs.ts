@@ -19,7 +19,7 @@ import { OFFSITE } from "./offsite/copies.ts";
 import { needsConversion } from "./old-backups.ts";
 import { repairFile } from "./repair-file.ts";
 
-/** The delay after a failed attempt doubles between these. An attempt may read whole sets. */
+/** The delay after a failed attempt doubles between these. An attempt may read whole backups. */
 const RETRY_MS = { min: 60_000, max: 6 * 3_600_000 };
 
 /** The copies of `file` without known damage. Those of nodes come first, as in the catalog. */

@@ -1,7 +1,4 @@
-/**
- * Whether the service was removed. Such a service is reconstructed from its last spec in the stack's record, to find
- * its data.
- */
+/** Finds the services whose data belongs to a stack. A removed one is reconstructed from its last spec in the stack's record. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { storageOf } from "../../model/data/task-storage.ts";

@@ -113,7 +113,7 @@ async function sendDirectly(
 ): Promise<boolean> {
   const subject = progress.subject ?? "";
   const onSent = (doneBytes: number): void => report({ ...progress, doneBytes });
-  // Do not report the route to the client, who would see it for every volume of a set. It is still logged.
+  // Do not report the route to the client, who would see it for every volume of a backup set. It is still logged.
   const quiet = { signal, report: (): void => {} };
   return (await transferDirectly({ ...transfer, subject, onSent }, modules, quiet)) !== undefined;
 }

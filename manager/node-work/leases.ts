@@ -49,10 +49,10 @@ export class LeaseSet implements Disposable {
 }
 
 /**
- * The leases of this leader's running operations: on replicas, volumes, and the services of `swarm run`. A hold or such
- * a service without a lease was left by an ended operation or an earlier leader. Its replica restarts where its data
- * is, and the service is removed. A locked copy of a volume is unlocked in the same way. Only a pinned hold stays, and the lock of
- * a copy whose restore will make another attempt.
+ * In-memory leases that give a running operation exclusive use of a replica, a volume or a one-off service. As with an
+ * etcd lease, what is attached to one ends with it: the replica's hold is released, the volume's copy is unlocked, and
+ * the one-off service is removed. A new leader has no leases, so it cleans up after its predecessor in the same way.
+ * Only a pinned hold stays, and the lock of a copy whose restore will make another attempt.
  */
 export class Leases implements Controller {
   readonly kinds = ["service", "volumeCopy", "dataOperation"] as const;

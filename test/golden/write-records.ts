@@ -12,7 +12,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { beginHandovers } from "../../manager/control/stacks/handovers.ts";
-import { ImageKeeper } from "../../manager/images/keep-images.ts";
+import { ImageReplicator } from "../../manager/images/keep-images.ts";
 import { NodeCalls, type OpenSession } from "../../manager/node-work/node-calls.ts";
 import { runCertificates } from "../../manager/sites/certificates.ts";
 import { Store } from "../../manager/store/store.ts";
@@ -105,7 +105,7 @@ async function keptImage(): Promise<readonly StoreObject[]> {
   });
   const images = { keepOn: async (): Promise<void> => {}, tagOwn: async (): Promise<void> => {} };
   const modules = { ...base, store, nodes: new NodeCalls(store, open), images };
-  new ImageKeeper(modules).run(life.signal).catch(() => {});
+  new ImageReplicator(modules).run(life.signal).catch(() => {});
   await eventually("it is recorded", () => store.view.keptImage.size > 0);
   return [...store.view.keptImage.all()].map((one) => ({ object: "keptImage", keptImage: one }));
 }

@@ -76,7 +76,7 @@ export function noteLocked(tx: Transaction, placed: PlacedVolume, newId: () => s
  * Marks a volume that a recovery is about to replace as superseded, so that no replica starts on it until the whole
  * backup set is restored.
  */
-export function noteWithdrawn(tx: Transaction, placed: PlacedVolume, dataId: string): void {
+export function noteRecoveryTarget(tx: Transaction, placed: PlacedVolume, dataId: string): void {
   const draft = new CopyDraft(tx.view);
   draft.put({ ...superseded(draft.getOrMake(placed, () => dataId)), isLocked: true });
   draft.write(tx);
@@ -115,7 +115,7 @@ export function handOver(
 ): void {
   const draft = new CopyDraft(tx.view);
   const source = draft.get(from);
-  assert(source, "the source of a handover has a record");
+  assert(source, "the source of a move or recovery has a record");
   const target = draft.getOrMake(to, () => source.dataId);
   // A replica that had left the source uses the target only after a recovery, or if it already used the target.
   const taken = source.claims.map((claim) => ({

@@ -48,7 +48,7 @@ describe("the share of the disk for default backups", () => {
     return makeRoomInShare(NODE, [set("db", 0)], modules, new AbortController().signal);
   }
 
-  it("is half of the space, and the oldest sets give way to a new one", async () => {
+  it("is half of the space, and the oldest sets are evicted for a new one", async () => {
     const all = [set("db", 3), set("db", 2), set("db", 1)];
     stored = [...all];
     await makeRoom(80);

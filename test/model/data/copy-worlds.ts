@@ -13,7 +13,7 @@ import {
   noteRestored,
   noteRestoredFor,
   noteSwitched,
-  noteWithdrawn,
+  noteRecoveryTarget,
 } from "../../../manager/volumes/records/operation-records.ts";
 import { noteReport, rejoined } from "../../../manager/volumes/records/node-report.ts";
 import { RestoredRecords } from "../../../manager/volumes/records/restored-records.ts";
@@ -275,7 +275,7 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
     (stage) => noteRestoredFor(stage.tx, stage.place(0), { service: "shop_db", slot: 1 }, "shop"),
   ],
   recovery: [
-    (stage) => noteWithdrawn(stage.tx, stage.place(0), "first"),
+    (stage) => noteRecoveryTarget(stage.tx, stage.place(0), "first"),
     (stage) => handOn(stage, State.SUPERSEDED, true),
     (stage) => {
       const used = [stage.copy(2) ?? []]

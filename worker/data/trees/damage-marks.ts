@@ -58,7 +58,8 @@ export class DamageMarks {
   /** The mark that is not on the tree's disk yet, if any. */
   #pending(dir: string): string | undefined {
     return (
-      this.#unwritten.get(dir) ?? (existsSync(this.#fallbackPath(dir)) ? WITHOUT_DETAILS : undefined)
+      this.#unwritten.get(dir) ??
+      (existsSync(this.#fallbackPath(dir)) ? WITHOUT_DETAILS : undefined)
     );
   }
 

@@ -34,7 +34,7 @@ import { readMembers } from "./sums.ts";
 const HEAD_BYTES_MAX = 256 << 10;
 const ODD_ATTRIBUTE = / SCHILY\.xattr\.[^=]*%3D/;
 
-/** A restore has all headers of a set in memory, compressed. This is enough for about half a million files. */
+/** A restore has all headers of a tree in memory, compressed. This is enough for about half a million files. */
 const HEADS_CHARS_MAX = 200 << 20;
 
 interface Job {

@@ -46,7 +46,7 @@ import { distinct, Totals } from "./totals.ts";
 const HEADER_BYTES = 1_536;
 
 export interface TreeDirs {
-  /** The backup directory to which new sets go. */
+  /** The backup directory to which new trees go. */
   readonly dir: string;
   /** All backup directories that may contain trees. */
   readonly dirs: readonly string[];
@@ -78,7 +78,7 @@ async function isPrivate(root: string): Promise<boolean> {
 
 /** `read` and `step` visit every file of a tree, so only the data process may call them, never swarmd's main thread. */
 export class TreeStore {
-  /** Where new sets go. */
+  /** Where new trees go. */
   readonly #root: string;
   readonly #roots: readonly string[];
   readonly #modules: TreeModules;
@@ -112,7 +112,7 @@ export class TreeStore {
     return this.#treeIn(root, id);
   }
 
-  /** The set as an archive. Throws `invalid` before its end if it is damaged. */
+  /** The tree as an archive. Throws `invalid` before its end if it is damaged. */
   async *read(id: string, signal: AbortSignal, chosen = ""): AsyncIterable<Uint8Array> {
     const tree = await this.open(id);
     const onDamage = async (damage: Damage): Promise<never> => {
@@ -314,7 +314,7 @@ export class TreeStore {
     if (replaces) {
       const damaged = await this.open(backup.id);
       await rename(damaged.dir, join(draft.dir, "replaced")).catch(async (error: unknown) => {
-        // A set from before `--backup-dir` was set may be on another disk.
+        // A tree from before `--backup-dir` was set may be on another disk.
         if (!isErrnoException(error, "EXDEV")) throw error;
         await this.remove(backup.id, signal);
       });
@@ -327,7 +327,7 @@ export class TreeStore {
   }
 }
 
-/** Undefined for a set whose index is damaged or too new, or that was removed meanwhile. */
+/** Undefined for a tree whose index is damaged or too new, or that was removed meanwhile. */
 async function indexIfAny(tree: StoredTree, spool: Spool): Promise<Spooled<Entry> | undefined> {
   try {
     return await tree.index(spool);
