@@ -14,7 +14,7 @@ import type { Attempt } from "./attempt.ts";
 import { execFor, type LeaderParts } from "./back-up-service.ts";
 import { readCatalog } from "./catalog.ts";
 import type { Operations } from "./operations.ts";
-import { saversOf } from "./savers.ts";
+import { coveringServicesOf } from "./covering-services.ts";
 import { backupOf } from "./schedule.ts";
 import { isRemoved, servicesWithRemoved, unsavedDataOf } from "./stack-services.ts";
 import { ScheduledSet } from "./store-set.ts";
@@ -25,14 +25,14 @@ export const STACK_BACKUP = "stack-backup";
 const LOOK_AGAIN_MS = 500;
 
 interface StackSets {
-  /** The present services under whose names the sets are made. */
-  readonly savers: readonly Service[];
-  /** The sets of removed services, with the volumes that no other set has. */
+  /** The existing services that are backed up. Together, their backup sets cover the volumes of the stack. */
+  readonly coveringServices: readonly Service[];
+  /** The backup sets to make for removed services. They contain only volumes that no other set covers. */
   readonly ofRemoved: readonly PlannedSet[];
   readonly uncovered: readonly string[];
 }
 
-/** Throws unless the stack has data, and the caller may back it up. */
+/** Plans the backup sets of a stack. Throws unless the stack has local volumes, and the caller may back them up. */
 export function stackSetsOf(stack: string, modules: DataModules): StackSets {
   const { view } = modules.store;
   const all = servicesWithRemoved(view, stack);
@@ -40,14 +40,14 @@ export function stackSetsOf(stack: string, modules: DataModules): StackSets {
   const wanted = all.filter(({ spec }) => spec?.volumeBackup || !spec?.needsNoBackup);
   const present = wanted.filter((service) => !isRemoved(view, service));
   const seen = new Set<string>();
-  const savers = new Set<Service>();
+  const coveringServices = new Set<Service>();
   for (const service of present) {
     const ids = replicaVolumesOf(view, service).flatMap(({ nodeId, volumes }) =>
       volumes.map((volume) => copyId(nodeId, volume)),
     );
     for (const id of ids) seen.add(id);
     if (ids.some((id) => !view.volumeCopy.get(id)?.isRemote))
-      for (const saver of saversOf(service, modules)) savers.add(saver);
+      for (const covering of coveringServicesOf(service, modules)) coveringServices.add(covering);
   }
   const ofRemoved = wanted
     .filter((service) => isRemoved(view, service))
@@ -62,14 +62,14 @@ export function stackSetsOf(stack: string, modules: DataModules): StackSets {
     });
   const isDown = all.every((service) => isRemoved(view, service));
   const uncovered = (isDown ? wanted : present).flatMap((one) => unsavedDataOf(view, one));
-  if (savers.size + ofRemoved.length === 0)
+  if (coveringServices.size + ofRemoved.length === 0)
     throw failedPrecondition(
       [`no service of ${stack} has a local volume, so no backup was made`, ...uncovered].join(
         "\n  ",
       ),
       { details: { reason: "no-such-copy", name: stack } },
     );
-  return { savers: [...savers], ofRemoved, uncovered };
+  return { coveringServices: [...coveringServices], ofRemoved, uncovered };
 }
 
 async function saveRemoved(
@@ -92,7 +92,10 @@ async function saveRemoved(
     warn(attempt, `The set of ${service} is only on the node of its volumes: ${notCopied}`);
 }
 
-/** One attempt. It replaces nothing, so it goes on without its user. A service that fails does not hold up the others. */
+/**
+ * One attempt at the backup of a stack. It overwrites no data, so it continues if the client disconnects. If one
+ * service fails, the others are still backed up.
+ */
 export async function backUpStack(
   { subject, dueAtMs, isForced, attempts }: DataOperation,
   operations: Operations,
@@ -100,7 +103,7 @@ export async function backUpStack(
   attempt: Attempt,
 ): Promise<void> {
   const { store, clock, team } = modules;
-  const { savers, ofRemoved, uncovered } = stackSetsOf(subject, modules);
+  const { coveringServices, ofRemoved, uncovered } = stackSetsOf(subject, modules);
   const requestedBy = team ? "team" : "user";
   const lacking = [...uncovered];
   const noteFailure = (service: Service) => (error: unknown) => {
@@ -108,13 +111,13 @@ export async function backUpStack(
     lacking.push(`${nameOf(service)}: ${error.message}`);
   };
   attempt.mustFinish();
-  for (const saver of savers) {
-    const backup = { ...backupOf(saver, requestedBy), isForced };
-    // The new leader continues the backup that the previous one had begun.
+  for (const covering of coveringServices) {
+    const backup = { ...backupOf(covering, requestedBy), isForced };
+    // After a change of leader, the service's backup from the previous attempt may still be running.
     while (operations.isUnderWay(backup)) await sleep(clock, LOOK_AGAIN_MS, attempt.signal);
-    const madeAtMs = store.view.service.get(saver.id)?.backupStatus?.madeAtMs ?? 0;
+    const madeAtMs = store.view.service.get(covering.id)?.backupStatus?.madeAtMs ?? 0;
     if (attempts > 0 && madeAtMs >= dueAtMs) continue;
-    await operations.perform(backup, attempt).catch(noteFailure(saver));
+    await operations.perform(backup, attempt).catch(noteFailure(covering));
   }
   for (const own of ofRemoved)
     await saveRemoved(own, requestedBy, modules, attempt).catch(noteFailure(own.service));

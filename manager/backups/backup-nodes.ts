@@ -1,4 +1,4 @@
-/** Which nodes should store backups. Changes nothing. */
+/** Chooses the backup nodes: the nodes that store backups. Pure. */
 import { groupBy } from "../../lib/group-by.ts";
 import { NodeAvailability, NodeRole, type StoredBackup } from "../../proto/generated.ts";
 import type { BackupNode, Catalog } from "./catalog.ts";
@@ -13,7 +13,7 @@ export function isTrusted({ node, hasBackupDir }: BackupNode): boolean {
  * drained node may be about to leave, so it comes last in its class.
  */
 export function rankBackupNodes(
-  keepers: readonly BackupNode[],
+  backupNodes: readonly BackupNode[],
   leaderId: string,
 ): readonly BackupNode[] {
   const rank = (backupNode: BackupNode): number => {
@@ -21,24 +21,24 @@ export function rankBackupNodes(
     const isDrained = backupNode.node.spec?.availability === NodeAvailability.DRAIN;
     return (isTrusted(backupNode) ? 2 : 4) + Number(isDrained);
   };
-  return keepers.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
+  return backupNodes.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
 }
 
 /** Finds, for a file on one node, the sound copies on other nodes that could take its place. */
 export function substitutesIn({
   backups,
-  keepers,
+  backupNodes,
 }: Catalog): (file: StoredBackup) => readonly StoredBackup[] {
-  const withDir = new Set(keepers.flatMap((one) => (one.hasBackupDir ? one.node.id : [])));
+  const withDir = new Set(backupNodes.flatMap((one) => (one.hasBackupDir ? one.node.id : [])));
   const byId = groupBy(backups, ({ id }) => id);
   return (file) =>
     (byId.get(file.id) ?? []).filter(
       (other) =>
         other.nodeId !== file.nodeId &&
         other.damage === "" &&
-        // An encrypted copy is lost with the swarm's state.
+        // An encrypted copy cannot replace a plain one, because its key is lost with the swarm's state.
         (file.isSealed || !other.isSealed) &&
-        // Two nodes with a `--backup-dir` may list one file on a file server.
+        // Two nodes with a `--backup-dir` may share a file server, and then list the very same file.
         !(withDir.has(file.nodeId) && withDir.has(other.nodeId)),
     );
 }

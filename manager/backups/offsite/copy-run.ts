@@ -1,4 +1,7 @@
-/** One attempt to bring the off-site repository up to date. */
+/**
+ * One attempt to bring the off-site repository up to date. A snapshot counts as complete only once a "marker", a small
+ * snapshot that is written after it, names it.
+ */
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import {
   failedPrecondition,
@@ -43,16 +46,16 @@ import {
   type Site,
 } from "./copies.ts";
 import { copyImages, neededImageIds } from "./copy-images.ts";
-import { DirectCopies, type Detour } from "./direct-copy.ts";
+import { DirectCopies, type Fallback } from "./direct-copy.ts";
 import { expiredCopies, lackingLatestSets, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
 import { RunStatus } from "./status.ts";
 import { unmarkedToKeep } from "./unmarked.ts";
-import { Upkeep } from "./upkeep.ts";
+import { RepositoryCheck } from "./repository-check.ts";
 
 const CHECK_EVERY_MS = 24 * 3_600_000;
 
-/** A time in the future is from a clock that was wrong. */
+/** Whether a day has passed. A time more than a day ahead comes from a wrong clock, and counts too. */
 function isDayAgo(timeMs: number, nowMs: number): boolean {
   return Math.abs(nowMs - timeMs) >= CHECK_EVERY_MS;
 }
@@ -76,7 +79,7 @@ class CopyRun {
     this.#attempt = attempt;
   }
 
-  /** Copies the state, its images and the new sets. Returns why something is not off-site; empty if all is. */
+  /** Copies the swarm's state, its images and the new backup sets. Returns why something is not off-site, or "" if all is. */
   async copy(status: RunStatus): Promise<string> {
     const { store, clock } = this.#modules;
     const { signal } = this.#attempt;
@@ -87,7 +90,7 @@ class CopyRun {
     const entries = await listSnapshots(this.#site, signal);
     const copies = backupsAmong(entries);
     const direct = new DirectCopies(this.#site, entries, this.#modules, this.#attempt);
-    // A set that is made from here on may not be in the catalog.
+    // Read the services before the catalog, so that every latest set that they record is old enough to be listed.
     const before = [...store.view.service.all()];
     const catalog = await readCatalog(this.#modules, "", signal);
     const problems = [...imageProblems, ...this.#outOfReach(catalog, copies)];
@@ -96,7 +99,7 @@ class CopyRun {
         const saved: Saved[] = [];
         for (const files of set) {
           const result = await direct.copy(files);
-          saved.push("detour" in result ? await this.#copyArchive(files, result) : result);
+          saved.push("fallbackReason" in result ? await this.#copyArchive(files, result) : result);
         }
         direct.add(await markWhole(this.#site, saved, signal));
       } catch (error) {
@@ -104,20 +107,20 @@ class CopyRun {
         // A set may have expired since it was listed.
         if (!isSwarmError(error.cause, "not-found")) problems.push(error.message);
       }
-    const fullCopies = direct.detours(catalog.backups);
+    const fullCopies = direct.fallbacks(catalog.backups);
     const lackingServiceIds = lackingLatestSets(before, [...catalog.backups, ...copies]);
     await status.note({ fullCopies, snapshotCount: entries.length, lackingServiceIds });
     return problems.join("; ");
   }
 
-  /** Forgets what this swarm has written and no longer keeps, and what its failed attempts have left. */
+  /** Runs `restic forget` on this swarm's expired snapshots, and on the incomplete ones that failed attempts have left. */
   async expire(status: RunStatus): Promise<void> {
     const { store, clock } = this.#modules;
     const { signal, hasClient } = this.#attempt;
     const { isAppendOnly, deletionTriedAtMs } = status.now;
     if (isAppendOnly && !hasClient && !isDayAgo(deletionTriedAtMs, clock.now())) return;
     const { repository, writer } = this.#site;
-    // If a marker were missing from the list, its snapshots would pass for debris.
+    // List strictly: if a marker were missing from the list, its snapshots would count as incomplete and be deleted.
     const all = await listSnapshots(this.#site, signal, true);
     const own = all.filter(({ host }) => host === hostOf(writer));
     const expiredAmong = (entries: readonly Entry[]): readonly string[] => [
@@ -129,7 +132,8 @@ class CopyRun {
         clock.now() - minAgeMsIn(store.view),
       ).map(({ id }) => id),
     ];
-    // An unreadable snapshot replaces none. If it has a backup, it expires only once a readable one is at least as new.
+    // An unreadable snapshot makes no other expire. An unreadable backup itself expires only once a readable one is at
+    // least as new.
     const { unreadable } = status;
     const good = all.filter(({ id }) => !unreadable.has(id));
     const usable = completeAmong(backupsAmong(good));
@@ -148,11 +152,12 @@ class CopyRun {
     for (const { id } of expiredImages(imagesAmong(own), states, neededImageIds(store.view)))
       surplus.add(id);
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
-    // Judged without the surplus, so that its markers go with it.
+    // `kept` is classified without the expired snapshots, so markers that name only those count as incomplete and are
+    // deleted too.
     const spared = new Set(
       unmarkedToKeep(store.view, all, unreadable, clock.now()).map(({ id }) => id),
     );
-    const debris = kept.filter(({ kind, id }) => kind === "debris" && !spared.has(id));
+    const incomplete = kept.filter(({ kind, id }) => kind === "incomplete" && !spared.has(id));
     const [unmarked, ...more] = own.filter((one) => spared.has(one.id));
     if (unmarked)
       warn(
@@ -160,10 +165,11 @@ class CopyRun {
         `Snapshot ${unmarked.id.slice(0, 8)} has no marker, so it may be cut off, and is not used. It is kept, because the repository has no other copy of its content.` +
           (more.length > 0 ? ` The same holds for ${more.length} more: restic snapshots` : ""),
       );
-    const ids = [...own.filter(({ id }) => surplus.has(id)), ...debris].map(({ id }) => id);
-    // A user who asks for a copy may just have changed the storage, and is shown what holds now.
+    const ids = [...own.filter(({ id }) => surplus.has(id)), ...incomplete].map(({ id }) => id);
+    // With nothing to delete, test for append-only storage only the first time, or for a user, who may just have changed
+    // the storage.
     if (ids.length === 0 && deletionTriedAtMs !== 0 && !hasClient) return;
-    // Pruning an append-only repository would upload data and free none, so that must be known beforehand.
+    // Test deletion with a dummy snapshot. Pruning an append-only repository would upload data and free none.
     if (ids.length === 0)
       ids.push(
         (await saveNote(repository, labelOf(writer, "probe", {}), "Can this be deleted?", signal))
@@ -178,19 +184,22 @@ class CopyRun {
     }
   }
 
-  /** The images go first, so that the latest state can run. Returns why some are missing. */
+  /**
+   * Copies the images before the state, so that a restored state finds the images that it needs. Returns why some are
+   * missing.
+   */
   async #copyStateWithImages(status: RunStatus): Promise<readonly string[]> {
     const needed = (): string => neededImageIds(this.#modules.store.view).join();
     const before = needed();
     let images = await copyImages(this.#site, this.#modules, this.#attempt);
     await this.#copyState();
-    // The state may have a release that came meanwhile.
+    // A deployment during the copy may have added images that the saved state needs.
     if (needed() !== before) images = await copyImages(this.#site, this.#modules, this.#attempt);
     await status.note({ imageIds: images.imageIds });
     return images.problems;
   }
 
-  /** The copy counts only when it has been read back, and restored in memory. */
+  /** Copies the swarm's state. The snapshot gets its marker only after it was read back and restored in memory. */
   async #copyState(): Promise<void> {
     const { store, clock, state } = this.#modules;
     const { repository, writer } = this.#site;
@@ -204,14 +213,14 @@ class CopyRun {
     await markWhole(this.#site, [saved], signal);
   }
 
-  /** Copies the first of a backup's files that can be read. */
-  async #copyArchive(files: readonly StoredBackup[], detour: Detour): Promise<Saved> {
+  /** Copies a backup as an archive through the leader, from the first node whose file can be read. */
+  async #copyArchive(files: readonly StoredBackup[], fallback: Fallback): Promise<Saved> {
     const { repository, writer } = this.#site;
     let failure: unknown;
     for (const file of files)
       try {
         return await repository.save(
-          backupLabel(writer, file, detour),
+          backupLabel(writer, file, fallback),
           this.#archiveIn(file),
           this.#attempt.signal,
         );
@@ -222,7 +231,7 @@ class CopyRun {
     throw failure;
   }
 
-  /** Decrypted, so that the repository's password is all that a restore needs, and restic stores unchanged files once. */
+  /** The backup's archive, decrypted: a restore then needs only the repository's password, and restic can deduplicate. */
   async *#archiveIn(file: StoredBackup): AsyncIterable<Uint8Array> {
     const { signal } = this.#attempt;
     const progress = {
@@ -269,12 +278,13 @@ async function bringUpToDate(
   modules: DataModules & LeaderParts,
   attempt: Attempt,
 ): Promise<string> {
-  const upkeep = new Upkeep(status, modules, attempt);
+  const repositoryCheck = new RepositoryCheck(status, modules, attempt);
   const beganMs = modules.clock.now();
   let problem: string | undefined;
   const noteCopied = async (): Promise<void> => {
     const { damage, copiedAtMs } = status.now;
-    // A copy may rely on damaged data until that is out of the repository.
+    // A new snapshot may share damaged data by deduplication, so it does not count until the damage is located and
+    // removed.
     const isDoubtful = damage && (!damage.isSurveyed || damage.packs.length > 0);
     if (problem === "" && !isDoubtful && copiedAtMs !== beganMs)
       await status.note({ copiedAtMs: beganMs });
@@ -284,13 +294,14 @@ async function bringUpToDate(
     const run = new CopyRun(modules, attempt);
     problem = await run.copy(status);
     await noteCopied();
-    await upkeep.readNewSnapshots();
-    // Until the damage is located, a damaged set could replace a good one.
+    await repositoryCheck.readNewSnapshots();
+    // Expire nothing until the damaged snapshots are known, or a damaged one could replace a good one.
     if (status.now.damage?.isSurveyed !== false) await run.expire(status);
   } catch (error) {
-    // Damage can make a copy fail, and only the check leads to its repair.
+    // Damage can make a copy fail. Go on to the check, which is what repairs it.
     if (!isSwarmError(error, "invalid")) throw error;
-    // A failure that lasts must not have all data read at every retry.
+    // Read all data at most once a day unless a user asks, so that a lasting failure does not cause a full read at every
+    // retry.
     isSuspect = attempt.hasClient || isDayAgo(Math.min(...status.now.readAtMs), beganMs);
     problem = error.message;
   }
@@ -299,7 +310,7 @@ async function bringUpToDate(
     const copyAgain = async (): Promise<void> => {
       problem = await new CopyRun(modules, attempt, status.unreadable).copy(status);
     };
-    await upkeep.check(copyAgain, isSuspect);
+    await repositoryCheck.check(copyAgain, isSuspect);
     await noteCopied();
   }
   return problem;

@@ -1,4 +1,7 @@
-/** The data process (data-process.ts). It ends when its channel to swarmd closes. */
+/**
+ * The entry point of the data process, swarmd's child for per-file work on volumes (data-process.ts). It exits when its
+ * channel to swarmd closes.
+ */
 import { abortable, cancelled, linked, type Linked } from "../../../lib/abort.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
@@ -6,7 +9,7 @@ import { buildVersion } from "../../../lib/version.ts";
 import type { AccessOutput } from "../../../proto/generated.ts";
 import { withActivity } from "../activity.ts";
 import { endToolsWithProcess } from "../tool.ts";
-import type { Keeper } from "../trees/tree-store.ts";
+import type { ParentCalls } from "../trees/tree-store.ts";
 import { machineMs, type JobRequest, type ProcessCalls, type SwarmdCalls } from "./calls.ts";
 import { Channel, type Message } from "./channel.ts";
 import { JOBS, type JobContext } from "./jobs.ts";
@@ -21,7 +24,7 @@ const VERSION = buildVersion();
 const jobs = new Map<number, Job>();
 const swarmd: Channel<ProcessCalls, SwarmdCalls> = new Channel(
   { start, next, stop },
-  // A failure to send is followed by `disconnect`.
+  // Ignore a failed send: `disconnect` follows, and ends the process.
   (message) => process.send?.(message, () => {}),
 );
 
@@ -29,7 +32,7 @@ async function* inputOf(id: number, signal: AbortSignal): AsyncIterable<Uint8Arr
   for (let chunk; (chunk = await abortable(swarmd.call("input", id), signal));) yield chunk;
 }
 
-function keeperOf(id: number): Keeper {
+function parentOf(id: number): ParentCalls {
   return {
     mustHaveRoom: (bytes, count) => swarmd.call("mustHaveRoom", id, bytes, count),
     marks: {
@@ -56,7 +59,7 @@ function start(id: number, { version, name, args, searchPath, originMs }: JobReq
   const link = linked(new AbortController().signal);
   const { signal } = link;
   const clock = { ...systemClock, monotonic: () => machineMs() - originMs };
-  const context: JobContext = { input: inputOf(id, signal), clock, keeper: keeperOf(id), signal };
+  const context: JobContext = { input: inputOf(id, signal), clock, parent: parentOf(id), signal };
   const outputs: AsyncIterable<AccessOutput> = Reflect.apply(JOBS[name], null, [context, ...args]);
   jobs.set(id, { outputs: withActivity(outputs, clock, signal)[Symbol.asyncIterator](), link });
 }
@@ -64,7 +67,7 @@ function start(id: number, { version, name, args, searchPath, originMs }: JobReq
 async function next(id: number): Promise<AccessOutput | undefined> {
   for (let job; (job = jobs.get(id));) {
     const { done, value } = await job.outputs.next();
-    // The end of a job that was stopped must not pass for its success.
+    // A stopped job must fail, rather than look as if it had completed.
     job.link.signal.throwIfAborted();
     if (done) return undefined;
     if (value.kind !== "active") return value;
@@ -87,7 +90,8 @@ endToolsWithProcess();
 process.on("message", (message: Message) => swarmd.receive(message));
 process.on("disconnect", () => {
   if (jobs.size === 0) process.exit(0);
-  // Cleaning up is left to the next swarmd, whose work it could disturb. An exit would wait for calls on a disk that hangs.
+  // Kill the process at once. Cleaning up could disturb the next swarmd's work, and `exit` would wait for calls on a
+  // hanging disk.
   process.kill(process.pid, "SIGKILL");
 });
 // swarmd may have ended while this process started.

@@ -1,4 +1,4 @@
-/** Which sets stay because newer ones may hold damaged data. Changes nothing. */
+/** Decides which backup sets are protected from deletion because newer ones may contain damaged data. Pure. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { setOf, volumeOf } from "../../model/backup-sets.ts";
 import { activeClaims, volumeKey } from "../../model/data/volume-copies.ts";
@@ -12,10 +12,13 @@ import { usesOf, type CopyUse } from "../store/volume-uses.ts";
 /** For this long after a task has failed, its replica counts as failing. */
 const FAILING_MS = 15 * 60_000;
 
-/** In place of a time: the replica keeps failing. Only `failingSince` knows when that began. */
+/** Stands for the failure time of a replica that keeps failing. Only {@link failingSince} knows when that began. */
 const IN_CRASH_LOOP = Infinity;
 
-/** When the replica has failed for good; -Infinity if it has not. */
+/**
+ * When the replica's last task failed; {@link IN_CRASH_LOOP} if any task failed recently; -Infinity if the replica has
+ * not failed.
+ */
 function failedAtMs(view: StoreView, service: Service, slot: number, nowMs: number): number {
   if (service.spec?.mode !== "replicated") return -Infinity;
   const tasks = [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
@@ -29,15 +32,15 @@ function failedAtMs(view: StoreView, service: Service, slot: number, nowMs: numb
 }
 
 /** The replicas of the team's other services that write to the file's data, and have no schedule of their own. */
-function sharersOf(view: StoreView, saver: Service, file: StoredBackup): readonly CopyUse[] {
+function sharersOf(view: StoreView, covering: Service, file: StoredBackup): readonly CopyUse[] {
   const key = volumeKey({ runtime: file.runtime, name: volumeOf(file) });
   return [...view.volumeCopy.by("volume", key)]
     .filter(({ dataId }) => dataId === file.dataId)
     .flatMap((copy) =>
       [...new Set(activeClaims(copy).map(({ service }) => service))]
         .flatMap((name) => [...view.service.named(name)])
-        .filter(({ id, spec, isOneOff }) => id !== saver.id && !isOneOff && !spec?.volumeBackup)
-        .filter(({ spec }) => ownerOf(spec) === ownerOf(saver.spec))
+        .filter(({ id, spec, isOneOff }) => id !== covering.id && !isOneOff && !spec?.volumeBackup)
+        .filter(({ spec }) => ownerOf(spec) === ownerOf(covering.spec))
         .flatMap((service) => usesOf(view, service))
         .filter(
           (use) => use.isWritten && use.nodeId === copy.nodeId && volumeKey(use.volume) === key,
@@ -46,13 +49,14 @@ function sharersOf(view: StoreView, saver: Service, file: StoredBackup): readonl
 }
 
 /** {@link failedAtMs} for all replicas that write to the file's data. For one that was stopped, it is the time of the stop. */
-function doubtsOf(
+function failureTimesOf(
   view: StoreView,
   service: Service,
   file: StoredBackup,
   nowMs: number,
 ): readonly number[] {
-  // A set records only the stop of the service that it is named after. Another's stop is no later than its last change.
+  // A set's `wasStopped` covers only the service that made it. For another stopped service, use its last update, which is
+  // no earlier than the stop.
   const ofSharers = sharersOf(view, service, file).flatMap(({ service: other, slot }) => [
     failedAtMs(view, other, slot, nowMs),
     other.spec?.stopped ? (other.meta?.updatedAtMs ?? 0) : -Infinity,
@@ -62,8 +66,9 @@ function doubtsOf(
 }
 
 /**
- * `BackupStatus.failingSinceMs` after a backup. Tasks do not tell when a crash loop began, since only the latest are kept.
- * @param places of all replicas that have sets made
+ * Computes `BackupStatus.failingSinceMs` after a backup. It is stored because the task history is too short to show
+ * when a crash loop began.
+ * @param places the slots (node IDs for a global service) of all replicas that are backed up
  * @param made the files of the new sets
  */
 export function failingSince(
@@ -78,7 +83,7 @@ export function failingSince(
     const isFailing =
       files.length === 0
         ? place in noted
-        : files.some((file) => doubtsOf(view, service, file, nowMs).includes(IN_CRASH_LOOP));
+        : files.some((file) => failureTimesOf(view, service, file, nowMs).includes(IN_CRASH_LOOP));
     // A clock that is behind must not date the failures before the last sound set.
     return isFailing ? [[place, noted[place] ?? Math.max(nowMs, madeAtMs)] as const] : [];
   });
@@ -86,8 +91,9 @@ export function failingSince(
 }
 
 /**
- * The last set that has passed a drill stays, and so do those from before a failure of any replica that writes to the data.
- * Of the sets that are made during a crash loop, only the first is among them.
+ * Whether the file may be the last sound backup of its data, and must be kept. That holds for the last set that passed
+ * a restore drill, and for sets from before a failure of any replica that writes to the data. During a crash loop, only
+ * the first new set is protected too.
  */
 export function mayBeLastSound(
   view: StoreView,
@@ -101,7 +107,7 @@ export function mayBeLastSound(
     return true;
   // Until a backup has noted the crash loop, all sets stay.
   const sinceMs = service.backupStatus?.failingSinceMs[name.slot] ?? Infinity;
-  return doubtsOf(view, service, file, nowMs).some(
+  return failureTimesOf(view, service, file, nowMs).some(
     (atMs) => name.madeAtMs <= (atMs === IN_CRASH_LOOP ? sinceMs : atMs),
   );
 }

@@ -1,4 +1,4 @@
-/** Takes one set from a node that may no longer read it. */
+/** Relocates one backup set from a node that may no longer read it (an "exposed" set): it moves the set or encrypts it. */
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
@@ -27,10 +27,10 @@ export interface ExposedSet {
   readonly serviceId: string;
 }
 
-export interface WithdrawalModules extends DataModules {
-  /** This manager. */
+export interface RelocationModules extends DataModules {
+  /** The node ID of this manager. */
   readonly nodeId: string;
-  /** Runs one at a time whatever deletes a copy because another node has one too. */
+  /** Serializes all deletions that rely on another node's copy, so that two of them cannot delete each other's. */
   readonly releases: Limit;
 }
 
@@ -38,9 +38,11 @@ const isReadable = (copy: Copy): boolean => copy.every(isPlain);
 
 /** The sound copies that could take the place of the exposed one, and that are not exposed themselves. */
 function otherCopies({ files, readers }: ExposedSet, catalog: Catalog): readonly Copy[] {
-  const allowed = catalog.keepers.flatMap(({ node }) => (readers.includes(node) ? node.id : []));
+  const allowed = catalog.backupNodes.flatMap(({ node }) =>
+    readers.includes(node) ? node.id : [],
+  );
   const substitutesFor = substitutesIn(catalog);
-  // Asked for an encrypted file, it also names the encrypted copies.
+  // With `isSealed`, the search also returns encrypted copies.
   const found = files
     .flatMap((file) => substitutesFor({ ...file, isSealed: true }))
     .filter(({ nodeId, isSealed }) => isSealed || allowed.includes(nodeId));
@@ -49,31 +51,31 @@ function otherCopies({ files, readers }: ExposedSet, catalog: Catalog): readonly
   );
 }
 
-/** Keeps `BackupStatus.keepers` true if the set is a replica's latest. */
-function noteKeepers(
+/** Updates the list of backup nodes in `BackupStatus.keepers`, if the set is a replica's latest. */
+function recordBackupNodes(
   tx: Transaction,
   { node, files: [file], serviceId }: ExposedSet,
-  keeperIds: readonly string[],
+  backupNodeIds: readonly string[],
 ): void {
   const service = tx.view.service.get(serviceId);
   const place = parseBackupId(file.id)?.slot ?? "";
   const kept = service?.backupStatus?.keepers[place];
   const latest = kept && parseBackupId(kept.backupId);
   if (!service?.backupStatus || !latest || setIdOf(latest) !== setOf(file)) return;
-  const nodeIds = [...new Set([...kept.nodeIds.filter((id) => id !== node.id), ...keeperIds])];
+  const nodeIds = [...new Set([...kept.nodeIds.filter((id) => id !== node.id), ...backupNodeIds])];
   const keepers = { ...service.backupStatus.keepers, [place]: { ...kept, nodeIds } };
   tx.update("service", { ...service, backupStatus: { ...service.backupStatus, keepers } });
 }
 
 /**
- * The set must outlast the loss of a machine as well as before. So it is copied to a node that may read it, and if that is not
- * enough, its node gets it back encrypted. Its files are deleted only while another node has them in plain text, because an
- * encrypted copy is lost with the swarm's state.
+ * Removes the plain set from its node without losing redundancy. The set is copied to a node that may read it. If that
+ * leaves too few copies, the original node gets an encrypted one. The plain files are deleted only while another node
+ * has a plain copy, because an encrypted one is lost with the swarm's state.
  * @param beforeDeletion throws if the files have to stay for now. Once it has returned, the work should not be aborted
  */
-export async function withdrawSet(
+export async function relocateSet(
   set: ExposedSet,
-  modules: WithdrawalModules,
+  modules: RelocationModules,
   client: Client,
   beforeDeletion: () => void,
 ): Promise<void> {
@@ -92,7 +94,7 @@ export async function withdrawSet(
   const areEnough = (copies: readonly Copy[]): boolean =>
     copies.length >= countMin && copies.some(([{ nodeId }]) => isAway(nodeId));
 
-  const ranked = rankBackupNodes(catalog.keepers, modules.nodeId);
+  const ranked = rankBackupNodes(catalog.backupNodes, modules.nodeId);
   const hasDir = ranked.some((one) => one.node.id === node.id && one.hasBackupDir);
   const advice = `If another node has the set on a disk of its own, run "swarm backup rm --node ${shellWord(file.hostname)} ${shellWord(setOf(file))}"`;
   const dirIds = ranked.flatMap((one) => (hasDir && one.hasBackupDir ? one.node.id : []));
@@ -103,7 +105,7 @@ export async function withdrawSet(
     throw failedPrecondition(
       `node ${sharer.hostname} has it in a --backup-dir too, and the two nodes may share it. ${advice}`,
     );
-  // A node cannot store a second file of one name.
+  // Skip nodes with an encrypted or damaged copy: a node cannot store two files of one name.
   const blockedIds = catalog.backups.flatMap((one) =>
     setOf(one) === setOf(file) && (one.isSealed || one.damage !== "") ? one.nodeId : [],
   );
@@ -122,7 +124,7 @@ export async function withdrawSet(
       if (first) others.push([first, ...rest]);
       break;
     } catch (error) {
-      // No node can store a copy of a damaged set.
+      // `invalid` means that the source is damaged, so trying another target would not help.
       if (signal.aborted || !isSwarmError(error) || error.code === "invalid") throw error;
       refusals.push(error.message);
     }
@@ -144,9 +146,12 @@ export async function withdrawSet(
     if (!left.some(isReadable) || !(staysEncrypted || areEnough(left)))
       throw failedPrecondition("another copy of it has gone meanwhile");
     beforeDeletion();
-    const keeperIds = [...left.map(([one]) => one.nodeId), ...(staysEncrypted ? [node.id] : [])];
+    const backupNodeIds = [
+      ...left.map(([one]) => one.nodeId),
+      ...(staysEncrypted ? [node.id] : []),
+    ];
     await modules.store.update(
-      (tx) => noteKeepers(tx, set, keeperIds),
+      (tx) => recordBackupNodes(tx, set, backupNodeIds),
       decidedBy("a set on a node that may not read it", signal),
     );
     // The encrypted files have the names of the plain ones, so they are drafts until those are gone.

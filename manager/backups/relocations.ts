@@ -1,6 +1,9 @@
-/** Takes sets from the nodes that may no longer read them, whether or not their services still exist or are backed up. */
+/**
+ * The leader's loop that relocates backup sets from nodes that may no longer read them, including the sets of removed
+ * services.
+ */
 import { parseBackupId } from "../../contract/backup-id.ts";
-import { WITHDRAWAL_LOOP } from "../../contract/api/finding-codes.ts";
+import { RELOCATION_LOOP } from "../../contract/api/finding-codes.ts";
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Work } from "../../lib/faults.ts";
@@ -18,17 +21,17 @@ import type { StoreView } from "../store/tables.ts";
 import { listNode } from "./catalog.ts";
 import { isPlain, readersOf } from "./readers.ts";
 import { madeAtMs } from "./retention.ts";
-import { ownNamesOf } from "./standing.ts";
-import { withdrawSet, type WithdrawalModules } from "./withdraw-set.ts";
-import { unlessInUse } from "./give-way.ts";
+import { ownNamesOf } from "./retention-state.ts";
+import { relocateSet, type RelocationModules } from "./relocate-set.ts";
+import { unlessInUse } from "./background-work.ts";
 
 /** The delay before a node with unfinished work is examined again doubles up to this. A failed attempt may read whole sets. */
 const RETRY_MS_MAX = 600_000;
 
-/** A round that copies sets may last for hours, and its failures must still count as repeated. A success ends the fault. */
+/** How long one examination may last. Copying sets can take hours, and failures that far apart must still count as repeated. */
 const ROUND_MS_MAX = 86_400_000;
 
-/** What `readersOf` takes from the services, as text. */
+/** A fingerprint of the service fields that `readersOf` uses. When it changes, all workers are examined again. */
 function servicesKey(view: StoreView): string {
   const users = new Set(
     [...view.volumeCopy.all()].flatMap(activeClaims).map(({ service }) => service),
@@ -43,22 +46,22 @@ function servicesKey(view: StoreView): string {
   return JSON.stringify(rules);
 }
 
-/** What `readersOf` takes from the node, as text. Every change that constraints can see gives the node a new version. */
+/** A fingerprint of what `readersOf` uses of the node. Any change that affects constraints increases the node's version. */
 function nodeKey(view: StoreView, { id, meta }: Node): string {
   return `${meta?.version?.index} ${view.volumeCopy.by("node", id).size}`;
 }
 
 /**
- * Withdraws the sets that the node may not read. Returns false if it has to be examined again.
- * @throws SwarmError `failed-precondition` if its sets could not be listed, or one could not be withdrawn
+ * Relocates the sets that the node may not read. Returns false if it has to be examined again.
+ * @throws SwarmError `failed-precondition` if its sets could not be listed, or one could not be relocated
  */
-export async function withdrawFrom(
+export async function relocateFrom(
   node: Node,
-  modules: WithdrawalModules,
+  modules: RelocationModules,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { store, log } = modules;
-  // A backup that began before the change may still store a set there.
+  // A running backup may have chosen this node before it lost its right to read, so examine the node again afterwards.
   const isDone = ![...store.view.dataOperation.all()].some(
     ({ backup, phase }) => backup && phase === Phase.RUNNING,
   );
@@ -79,13 +82,14 @@ export async function withdrawFrom(
     const service = store.view.service.get(serviceId);
     const readers = readersOf(store.view, file, service);
     if (readers.includes(store.view.node.get(node.id) ?? node)) continue;
-    // The node may have brought the set from another swarm, to which it still belongs.
+    // Leave a set alone if this swarm knows neither its service nor its source: the node may have brought it from another
+    // swarm.
     if (!service && readers.homeIds.length === 0 && !store.view.node.get(file.sourceNodeId))
       continue;
     try {
       const set = { node, files, readers, serviceId };
       await unlessInUse(set, modules, signal, (watched, client, commit) =>
-        withdrawSet(set, watched, client, commit),
+        relocateSet(set, watched, client, commit),
       );
       log.info(
         { set: setOf(file), nodeId: node.id },
@@ -94,7 +98,7 @@ export async function withdrawFrom(
     } catch (error) {
       if (signal.aborted || !isSwarmError(error) || error.code === "not-leader") throw error;
       failures.push(`${setOf(file)} could not be moved or encrypted: ${error.message}`);
-      // The other nodes must not wait for each set of one that hangs.
+      // After a timeout, skip this node's other sets, so that a hanging node does not delay the other nodes.
       if (error.code === "deadline") break;
     }
   }
@@ -106,20 +110,23 @@ export async function withdrawFrom(
 interface Examination {
   readonly services: string;
   readonly node: string;
-  /** Monotonic. */
+  /** When to examine the node again, on the monotonic clock. */
   readonly againAtMs: number;
   readonly delayMs: number;
 }
 
-/** Examines each worker when it is first ready under this leader, and after each change that may exclude it. Only the files tell which sets it has. */
-export async function runWithdrawals(
-  modules: WithdrawalModules,
+/**
+ * Examines each worker when it is first ready under this leader, and after each change that may affect what it may
+ * read. The store does not record which sets a node has, so the node is asked.
+ */
+export async function runRelocations(
+  modules: RelocationModules,
   signal: AbortSignal,
 ): Promise<void> {
   const { store, clock, log, faults } = modules;
   const examined = new Map<string, Examination>();
   const workFor = (id: string): Work => ({
-    loop: WITHDRAWAL_LOOP,
+    loop: RELOCATION_LOOP,
     kind: "node",
     id,
     everyMs: ROUND_MS_MAX,
@@ -143,7 +150,7 @@ export async function runWithdrawals(
       let delayMs = Infinity;
       const retryMs = isSame ? Math.min(RETRY_MS_MAX, 2 * last.delayMs) : CLOCK_LOOK_MS;
       try {
-        if (!(await withdrawFrom(node, modules, signal))) delayMs = retryMs;
+        if (!(await relocateFrom(node, modules, signal))) delayMs = retryMs;
         faults?.passed(workFor(node.id));
       } catch (error) {
         if (signal.aborted || !isSwarmError(error, "failed-precondition")) throw error;
