@@ -1,29 +1,18 @@
 import assert from "node:assert/strict";
-import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import https from "node:https";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { promisify } from "node:util";
 import { send } from "../../client/api.ts";
-import { createTestCa } from "../fakes/certificates.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until } from "../system/cluster.ts";
+import { ADA, missingForGitea, startGitea, type Gitea } from "./gitea.ts";
 import { openLoginSwarm, type LoginSwarm, type Settings } from "./login-swarm.ts";
-
-const GITEA = process.env["SKEP_GITEA"] ?? "";
-const PASSWORD = "correct-horse-battery";
-/** Gitea refuses to run as root. */
-const NOBODY = 65_534;
 
 describe("logging in at a real Gitea", function () {
   this.timeout(120_000);
   const cookies = new Map<string, string>();
-  let dir: string | undefined;
-  let gitea: ChildProcess | undefined;
+  let gitea: Gitea | undefined;
   let swarm: LoginSwarm;
   let settings: Settings;
   let issuer: string;
@@ -51,7 +40,7 @@ describe("logging in at a real Gitea", function () {
 
   async function create(path: string, body: object) {
     const headers = {
-      Authorization: `Basic ${btoa(`ada:${PASSWORD}`)}`,
+      Authorization: `Basic ${btoa(`${ADA.name}:${ADA.password}`)}`,
       "Content-Type": "application/json",
     };
     return JSON.parse((await ask(`/api/v1/${path}`, JSON.stringify(body), headers)).text);
@@ -75,43 +64,15 @@ describe("logging in at a real Gitea", function () {
   }
 
   before(async function () {
-    skipWhere(this, GITEA === "" ? "needs Gitea in SKEP_GITEA" : "");
-    dir = await mkdtemp(join(tmpdir(), "skep-gitea-"));
-    const port = await reservePort();
-    issuer = `https://localhost:${port}`;
-    const { roots, certificate, key } = await (await createTestCa()).issue({ nodeId: "localhost" });
-    ca = roots;
-    const ini = `[server]
-      PROTOCOL = https
-      HTTP_ADDR = 127.0.0.1
-      HTTP_PORT = ${port}
-      ROOT_URL = ${issuer}/
-      CERT_FILE = ${dir}/cert
-      KEY_FILE = ${dir}/key
-      DISABLE_SSH = true
-      OFFLINE_MODE = true
-      [database]
-      DB_TYPE = sqlite3
-      [security]
-      INSTALL_LOCK = true
-      [cron.update_checker]
-      ENABLED = false\n`;
-    for (const [name, content] of Object.entries({ cert: certificate, key, ini }))
-      await writeFile(join(dir, name), content);
-    const account = process.getuid!() === 0 ? { uid: NOBODY, gid: NOBODY } : undefined;
-    if (account) await promisify(execFile)("chown", ["-R", `${NOBODY}`, dir]);
-    const options = {
-      ...account,
-      cwd: dir,
-      env: { HOME: dir, PATH: process.env["PATH"], GITEA_WORK_DIR: dir },
-    };
-    const args = (line: string) => ["--config", `${dir}/ini`, ...line.split(" ")];
-    const user = `--username ada --email ada@example.com --password ${PASSWORD} --must-change-password=false`;
-    for (const line of ["migrate", `admin user create ${user}`])
-      await promisify(execFile)(GITEA, args(line), options);
-    gitea = spawn(GITEA, args("web"), { ...options, stdio: "ignore" });
+    skipWhere(this, missingForGitea());
+    gitea = await startGitea({
+      name: "localhost",
+      address: "127.0.0.1",
+      port: await reservePort(),
+    });
+    ({ issuer, ca } = gitea);
     const form = await until("Gitea answers", () => ask("/user/login").catch(() => undefined));
-    await submit(form.text, "/user/login", { user_name: "ada", password: PASSWORD });
+    await submit(form.text, "/user/login", { user_name: ADA.name, password: ADA.password });
     swarm = await openLoginSwarm();
     await create("orgs", { username: "web" });
     const client = await create("user/applications/oauth2", {
@@ -129,8 +90,7 @@ describe("logging in at a real Gitea", function () {
 
   after(async () => {
     await swarm?.close();
-    if (gitea?.kill("SIGKILL")) await once(gitea, "exit");
-    if (dir) await rm(dir, { recursive: true });
+    await gitea?.close();
   });
 
   it("refuses a wrong ID or secret", async () => {

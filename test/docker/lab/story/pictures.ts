@@ -1,12 +1,11 @@
 /** Renews docs/pictures from the story's shop. It is run by hand, as docs/testing.md says. */
 import { spawn } from "node:child_process";
-import fs from "node:fs";
 import path from "node:path";
-import { chromiumPath, linkOf, openBrowser } from "../../../dashboard/open-browser.ts";
+import { linkOf } from "../../../dashboard/open-browser.ts";
 import { assertReadable } from "../../../dashboard/readable.ts";
-import { bareHost } from "../../../lab/kernel-state.ts";
 import { setUpOffSite } from "./chapters/backups.ts";
 import { firstDay } from "./chapters/first-day.ts";
+import { openLaptopBrowser } from "./laptop-browser.ts";
 import { tell, type Story } from "./story.ts";
 
 const PICTURES = path.join(import.meta.dirname, "../../../../docs/pictures");
@@ -14,19 +13,14 @@ const VIEWPORT = { width: 1360, height: 860 };
 const WAIT_MS = 180_000;
 
 async function takePictures(story: Story): Promise<void> {
-  const { site, laptop } = story.team;
-  // The dashboard is on the laptop's loopback address, so the browser runs in its network.
-  const wrapper = path.join(site.dir, "chromium");
-  const line = bareHost(laptop.namespace).command(chromiumPath()).join(" ");
-  fs.writeFileSync(wrapper, `#!/bin/sh\nexec ${line} "$@"\n`, { mode: 0o755 });
   // It ends with the laptop.
-  const [program = "", ...args] = laptop.command("swarm", "dashboard", "--url");
+  const [program = "", ...args] = story.team.laptop.command("swarm", "dashboard", "--url");
   let printed = "";
   spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] }).stdout.on(
     "data",
     (chunk: Buffer) => (printed += chunk.toString()),
   );
-  await using browser = await openBrowser(wrapper);
+  await using browser = await openLaptopBrowser(story.team);
   const page = await browser.newPage({ viewport: VIEWPORT, locale: "en-GB" });
   page.setDefaultTimeout(WAIT_MS);
   const take = async (name: string): Promise<void> => {
