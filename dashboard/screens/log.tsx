@@ -43,6 +43,8 @@ const DATE_TIME = new Intl.DateTimeFormat("sv", { dateStyle: "short", timeStyle:
 interface Log extends Partial<KeptLog> {
   /** Why no lines come now. */
   readonly end?: string;
+  /** Whether it has ended without a line. */
+  readonly isEmpty?: boolean;
 }
 
 /**
@@ -67,10 +69,11 @@ async function followLog(
         show({ lines, warnings: [...warnings].slice(-WARNINGS_MAX) });
       }
       if (source.kind === "task" && warnings.size === 0)
-        return show({ lines, end: "The log has ended." });
+        return show({ lines, end: "The log has ended.", isEmpty: lines.length === 0 });
     } catch (error) {
       reason = messageOf(error);
-      if (isSwarmError(error, "not-found")) return show({ lines, end: reason });
+      if (isSwarmError(error, "not-found"))
+        return show({ lines, end: reason, isEmpty: lines.length === 0 });
     }
     const end = `The log is interrupted, and continues when it can be read again. ${reason}`;
     show({ lines, warnings: [...warnings].slice(-WARNINGS_MAX), end });
@@ -144,7 +147,17 @@ function LogCard(props: Props): JSX.Element {
   const [anchor, setAnchor] = useState<string>();
   const [hit, setHit] = useState<string>();
   const follows = search === "" && count === LINES_STEP && hit === undefined;
-  const { lines = [], warnings = [], scope, end } = useLog(source, replicas, follows, attempt);
+  const {
+    lines = [],
+    warnings = [],
+    scope,
+    end,
+    isEmpty,
+  } = useLog(source, replicas, follows, attempt);
+  // A link can name a task that never started, or one that a crash loop has removed. The whole log then says more.
+  useEffect(() => {
+    if (isEmpty && source.id === props.first?.source.id) choose(undefined);
+  }, [isEmpty]);
   const readAt = useMemo(() => timeOfDay(browserClock.now()), [source.id, follows, attempt]);
   const found = useMemo(
     () =>

@@ -195,6 +195,12 @@ describe("access in the dashboard, with two people and three managers", function
     const id = await ada.getByRole("combobox", { name: "Replica" }).inputValue();
     const task = (await cluster.tasks("api")).find(({ ID }) => ID === id);
     assert.equal(task?.Status.State, "failed");
+
+    // The link to a task that has been removed leads to the log of the service.
+    await ada.goto(ada.url().replace(id, "0".repeat(id.length)));
+    await ada.reload();
+    await ada.locator(".log").getByText("no database").waitFor();
+    assert.equal(await ada.getByRole("combobox", { name: "Replica" }).inputValue(), "");
     await swarm("service rm api");
   });
 

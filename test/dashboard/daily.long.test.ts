@@ -221,6 +221,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
       .fill("LOG_LEVEL=info\nDATABASE_URL=postgres://db/a b");
     await look("environment");
     await confirm("swarm service update --env-add 'DATABASE_URL=postgres://db/a b' shop_api");
+    await page.getByRole("combobox", { name: "Replica" }).selectOption("");
     await page.locator(".log").getByText("signing with first-kéy").first().waitFor();
     await page.locator(".log .ansi-green", { hasText: "200" }).first().waitFor();
   });
