@@ -1,6 +1,12 @@
 import type { UsagePoint } from "../../contract/api/skep-types.ts";
 
-/** Undefined for a point without a measurement. The history has zeros there, and every running task uses memory. */
-export function measured(point: UsagePoint | undefined): UsagePoint | undefined {
-  return point?.MemoryBytes ? point : undefined;
+/**
+ * Undefined without a measurement. The history has zeros there, and every running task uses memory. A kernel without
+ * the memory controller measures only CPUs.
+ */
+export function measured(
+  point: UsagePoint | undefined,
+  field: "CPUs" | "MemoryBytes",
+): number | undefined {
+  return point?.MemoryBytes || point?.[field] ? point[field] : undefined;
 }

@@ -19,8 +19,8 @@ interface Measure extends Omit<PlotOptions, "onPoint"> {
 }
 
 const MEASURES: readonly Measure[] = [
-  { title: "CPUs", kind: "cpus", format: cpusText, of: (one) => measured(one)?.CPUs },
-  { title: "Memory", kind: "bytes", format: sizeText, of: (one) => measured(one)?.MemoryBytes },
+  { title: "CPUs", kind: "cpus", format: cpusText, of: (one) => measured(one, "CPUs") },
+  { title: "Memory", kind: "bytes", format: sizeText, of: (one) => measured(one, "MemoryBytes") },
   { title: "Restarts", kind: "count", format: String, of: ({ Failures }) => Failures },
 ];
 

@@ -34,11 +34,11 @@ export function Gauge(props: {
   readonly point: UsagePoint | undefined;
 }): JSX.Element {
   const { of, column } = props;
-  const point = measured(props.point);
   const whose = useSeesPart() ? " by your tasks" : "";
   const all = column.capacity[of];
   const reserved = column.allocated[of];
-  const used = point && (of === "cpu" ? point.CPUs * NANO : point.MemoryBytes);
+  const cpus = measured(props.point, "CPUs");
+  const used = of === "cpu" ? cpus && cpus * NANO : measured(props.point, "MemoryBytes");
   const text = (value: number): string => (of === "cpu" ? cpusText(value / NANO) : sizeText(value));
   const width = (value = 0): string => `${Math.min(100, (100 * value) / (all || 1))}%`;
   return (

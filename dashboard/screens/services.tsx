@@ -40,7 +40,7 @@ function columnsOf(usage: Usage | undefined): readonly Column<ServiceRow>[] {
     text: (value: number) => string,
   ) => {
     const key = ({ service }: ServiceRow): number =>
-      measured(usage?.Latest[service.ID])?.[field] ?? -1;
+      measured(usage?.Latest[service.ID], field) ?? -1;
     const cell = (row: ServiceRow): string => {
       if (row.running === 0) return "";
       return key(row) < 0 ? "unknown" : text(key(row));

@@ -115,8 +115,11 @@ function dashboard(story: Story): void {
     });
 
     it("shows what the container uses", async () => {
-      await page.locator("figcaption", { hasText: /^Memory [1-9][\d.]* ?Mi?B now/ }).waitFor();
-      await page.locator("figcaption", { hasText: /^CPUs \d/ }).waitFor();
+      // Machines lack the memory controller where the host has it on cgroup v1.
+      const controllers = await story.team.laptop.run("cat /sys/fs/cgroup/cgroup.controllers");
+      const memory = controllers.includes("memory") ? /^Memory [\d.]+MiB/ : /^Memory not measured/;
+      await page.locator("figcaption", { hasText: /^CPUs [\d.]*[1-9]/ }).waitFor();
+      await page.locator("figcaption", { hasText: memory }).waitFor();
     });
 
     it("backs the project up, and says whether the backup is off-site", async () => {
