@@ -224,6 +224,8 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await page.getByRole("combobox", { name: "Replica" }).selectOption("");
     await page.locator(".log").getByText("signing with first-kéy").first().waitFor();
     await page.locator(".log .ansi-green", { hasText: "200" }).first().waitFor();
+    // The log can be ahead of the page's services, and an action on the old spec would be refused.
+    await page.getByText("shop_api: update completed").waitFor();
   });
 
   it("scales it from the search", async () => {
