@@ -276,9 +276,19 @@ describe("the dashboard in a browser", function () {
     await cluster.create("fresh_web", { script: "true", replicas: 0, spec: { Labels } });
     // The page's own list is from before the deployment.
     await page.route("**/api/services?*status=true*", (route) => route.fulfill({ json: [] }));
-    const asked = page.waitForResponse(/linearizable.*fresh/);
+    // Chromium does not always keep a body that the page reads as a stream.
+    const answer = Promise.withResolvers<unknown[]>();
+    await page.route(
+      /linearizable.*fresh/,
+      async (route) => {
+        const json = (await (await route.fetch()).json()) as unknown[];
+        await route.fulfill({ json });
+        answer.resolve(json);
+      },
+      { times: 1 },
+    );
     await page.goto(`${address}#/stacks/fresh`);
-    assert.equal(((await (await asked).json()) as unknown[]).length, 1);
+    assert.equal((await answer.promise).length, 1);
     await page.getByText("Reading the stack").waitFor();
     await page.goto(`${address}#/stacks/other`);
     await page.getByText("No stack is called other").waitFor();

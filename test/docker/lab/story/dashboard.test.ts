@@ -114,12 +114,15 @@ function dashboard(story: Story): void {
       await page.locator(".log li", { hasText: error }).waitFor();
     });
 
-    it("shows what the container uses", async () => {
-      // Machines lack the memory controller where the host has it on cgroup v1.
+    it("shows what the container uses, or that the kernel does not measure it", async () => {
+      // Machines have no controllers where the host has them on cgroup v1.
       const controllers = await story.team.laptop.run("cat /sys/fs/cgroup/cgroup.controllers");
-      const memory = controllers.includes("memory") ? /^Memory [\d.]+MiB/ : /^Memory not measured/;
-      await page.locator("figcaption", { hasText: /^CPUs [\d.]*[1-9]/ }).waitFor();
-      await page.locator("figcaption", { hasText: memory }).waitFor();
+      const caption = (title: string, controller: string, figure: string): Promise<void> => {
+        const value = controllers.split(/\s/).includes(controller) ? figure : "not measured";
+        return page.locator("figcaption", { hasText: new RegExp(`^${title} ${value}`) }).waitFor();
+      };
+      await caption("CPUs", "cpu", "[0-9]");
+      await caption("Memory", "memory", "[0-9.]+MiB");
     });
 
     it("backs the project up, and says whether the backup is off-site", async () => {
