@@ -14,7 +14,8 @@ import {
   type Service,
   type ServiceSpec,
 } from "../../proto/generated.ts";
-import { oneOffName, oneOffSpec } from "../node-work/one-off-service.ts";
+import { oneOffName } from "../../model/one-off-name.ts";
+import { oneOffSpec } from "../node-work/one-off-service.ts";
 import { wordsOf } from "./command.ts";
 import { FILE_SUBPATH } from "../../contract/file-volume.ts";
 import { writableFilesOf } from "../../model/data/file-volumes.ts";

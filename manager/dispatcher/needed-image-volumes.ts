@@ -2,14 +2,17 @@
 import { containersOf, imagesOf } from "../../model/containers.ts";
 import { lastStarted } from "../../model/data/image-data.ts";
 import {
+  imageOwnerOf,
   imageReplicaOf,
   imageVolumesOf,
   mayMountImageVolume,
 } from "../../model/data/image-volumes.ts";
-import { replicaKey, replicaOfTask } from "../../model/data/volume-copies.ts";
-import { nodeScopeOf, volumeAt } from "../../model/data/volume-mounts.ts";
+import { replicaKey, replicaOfTask, type Replica } from "../../model/data/volume-copies.ts";
+import { nodeScopeOf, volumeAt, volumesOf } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
+import { oneOffName } from "../../model/one-off-name.ts";
+import { nameOf } from "../../model/owner.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { MountType, UpdateStatusState, type Mount, type Task } from "../../proto/generated.ts";
 
@@ -34,11 +37,10 @@ function mountsOf({ spec }: Task): readonly Mount[] {
  * The targets of the named volumes that the task's replica has run on, also in a service that was removed since. A claim ahead
  * of the first start does not count: the engine fills a new volume from the image, also below the image's own volumes.
  */
-function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
+function claimedTargets(task: Task, replica: Replica, { volumes }: Context): readonly string[] {
   const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
   if (named.length === 0) return [];
   const node = nodeScopeOf(volumes.node(task.nodeId));
-  const replica = replicaOfTask(task);
   const claimed = [...volumes.claimedBy(replica)]
     .filter(
       (copy) =>
@@ -63,6 +65,26 @@ function commonTargets(task: Task, last: Task): readonly string[] {
   return common.map(({ target }) => target);
 }
 
+/** The task of `swarm compose run` has anonymous volumes, but must see in its service's named ones what a replica sees there. */
+function neededByRun(task: Task, context: Context): Needs {
+  const { service, volumes } = context;
+  const node = volumes.node(task.nodeId);
+  const replica = (node ? volumesOf(task, node) : [])
+    .flatMap(volumes.copies)
+    .flatMap(({ nodeId, claims }) => (nodeId === task.nodeId ? claims : []))
+    .find((claim) => oneOffName(claim.service, "run", service.id) === nameOf(service));
+  if (!replica) return NOTHING;
+  const original = volumes.service(replica.service);
+  const owner = original ? imageOwnerOf(original) : replica.service;
+  return {
+    ...NOTHING,
+    neededImageVolumes: [...volumes.imageCopies(`${owner}.${replica.slot}`)].map(
+      ({ name }) => name,
+    ),
+    writtenMountTargets: claimedTargets(task, replica, context),
+  };
+}
+
 /**
  * The volumes that the task's replica has had from its images, and the mounts that it has written to. Only the node sees what the
  * next image declares, so it refuses a task that would start without their files. Empty volumes are included, because the
@@ -76,6 +98,7 @@ function commonTargets(task: Task, last: Task): readonly string[] {
 export function neededFiles(task: Task, tasks: readonly Task[], context: Context): Needs {
   const { service, cluster, volumes } = context;
   if (!hasWaitPolicy(service.spec, cluster)) return NOTHING;
+  if (service.isOneOff) return neededByRun(task, context);
   const recorded = [...volumes.imageCopies(imageReplicaOf(task))]
     .filter(({ nodeId }) => nodeId === task.nodeId)
     .map(({ name }) => name);
@@ -85,7 +108,7 @@ export function neededFiles(task: Task, tasks: readonly Task[], context: Context
   if (!last)
     return {
       neededImageVolumes: recorded,
-      writtenMountTargets: claimedTargets(task, context),
+      writtenMountTargets: claimedTargets(task, replicaOfTask(task), context),
       // The node may have started a predecessor while it was cut off.
       needsAllImageVolumes: tasks.some(
         (one) => one.id !== task.id && one.nodeId === task.nodeId && !hasEnded(one),

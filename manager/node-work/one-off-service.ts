@@ -2,6 +2,7 @@
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
+import { oneOffName } from "../../model/one-off-name.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { mergeVariables } from "../../model/secret-env.ts";
 import { hasEnded, stateOf } from "../../model/task-state.ts";
@@ -24,8 +25,6 @@ import { untilStored } from "./until-stored.ts";
 
 /** How long the task may wait for a node. Pulling its image is not limited. */
 const PLACE_WAIT_MS = 30_000;
-const NAME_CHARS_MAX = 63;
-const SUFFIX_CHARS = 6;
 /** A process has no input that a client could attach to. Its task runs this, and the command runs beside it. */
 const IDLE = ["sleep", "2147483647"];
 
@@ -68,11 +67,6 @@ function workloadFor(task: TaskSpec, { exec, replacesEntrypoint }: RunAsk): Task
     container: one.container && detached(one.container),
   }));
   return { ...task, sidecars, preStart: [], container };
-}
-
-export function oneOffName(original: string, purpose: "run" | "drill", id: string): string {
-  const suffix = `-${purpose}-${id.slice(0, SUFFIX_CHARS)}`;
-  return original.slice(0, NAME_CHARS_MAX - suffix.length) + suffix;
 }
 
 /**

@@ -168,7 +168,32 @@ volumes: { code: {} }
     const { Mountpoint } = await engine().docker.getVolume("ran_code").inspect();
     fs.writeFileSync(join(Mountpoint, "data/of-the-image"), "");
     await swarm(`up --resolve-image never -f ${file}`);
+    await swarm(`compose -f ${file} run --rm -T db sh -c true`);
     await swarm("stack rm ran");
+  });
+
+  it("refuses a run whose image would hide the replica's files, until the file has the mount that its error names", async () => {
+    const file = join(engine().dir, "shop/hides.yaml");
+    const compose = (tag: number, line: string, mount = ""): string => {
+      fs.writeFileSync(
+        file,
+        `name: hides
+services:
+  db: { image: "db:${tag}", command: sleep 900, stop_grace_period: 0s, networks: [bridge], volumes: ["rows:/db", ${mount}] }
+networks: { bridge: { external: true } }
+volumes: { rows: {} }
+`,
+      );
+      return `compose -f ${file} ${line}`;
+    };
+    await swarm(compose(18, "up -d --resolve-image never"));
+    await swarm("service exec hides_db sh -c 'mkdir /db/data; echo row >/db/data/rows'");
+    const read = "run --rm -T db sh -c 'cat /db/data/rows'";
+    const { code, err } = await attempt(compose(17, read));
+    assert.notEqual(code, 0);
+    const [entry = ""] = /\{ type: volume.*? \} \}/.exec(err) ?? assert.fail(err);
+    assert.equal(await swarm(compose(17, read, entry.replace("SOURCE", "rows"))), "row");
+    await swarm("stack rm hides");
   });
 
   it("fails in a project, also after it was taken down", async () => {

@@ -11,7 +11,7 @@ import { CONTAINER_LABEL } from "../../../contract/api/extra-containers.ts";
 import { SERVICE_ID_LABEL, STACK_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
 import { isDataTarget } from "../../../contract/bind-mount.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
-import { IMAGE_PATH_LABEL } from "../../../contract/image-volume.ts";
+import { IMAGE_PATH_LABEL, replicaInName } from "../../../contract/image-volume.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { failedPrecondition, onCode, unavailable } from "../../../lib/errors.ts";
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
@@ -101,7 +101,9 @@ export class ImageVolumes {
     signal: AbortSignal,
   ): Promise<ContainerCreateOptions> {
     this.#mounted = this.#keeping === "anonymous" ? [] : undefined;
-    if (this.#keeping === "anonymous" || this.#keeping === "adopted") return options;
+    const isAnonymous = this.#keeping === "anonymous";
+    const isUnchecked = isAnonymous && this.#task.writtenMountTargets.length === 0;
+    if (isUnchecked || this.#keeping === "adopted") return options;
     const inspect = () => this.#modules.docker.getImage(options.Image ?? "").inspect();
     // The creation of the container reports a missing image.
     const image = await engineCall(inspect, signal).catch(onCode(undefined, "not-found"));
@@ -120,6 +122,7 @@ export class ImageVolumes {
       const paths = ofImage.map(({ Target }) => Target);
       await this.#mustGetFiles(own, [...taken, ...paths], paths, signal);
     }
+    if (isAnonymous) return options;
     const Mounts: MountSettings[] = [];
     const mounted: Mounted[] = [];
     for (const mount of [...own, ...ofImage]) {
@@ -289,7 +292,13 @@ export class ImageVolumes {
     signal: AbortSignal,
   ): Promise<void> {
     const names = await this.#neededNames(signal);
-    const added = declared.filter((one) => !names.includes(this.#nameAt(one)));
+    // For a one-off task, the names are those of its service's replica.
+    const isKnown = (target: string): boolean =>
+      names.some(
+        (name) =>
+          name === imageVolumeAt(this.#replica || replicaInName(name), this.#container, target),
+      );
+    const added = declared.filter((target) => !isKnown(target));
     const written = await this.#writtenVolumes(names, signal);
     if (added.length > 0) written.push(...(await this.#writtenMounts(own, signal)));
     const sources = own.map(({ Source }) => Source);

@@ -1,7 +1,7 @@
 /** Refuses a container whose image declares other volumes than those in which its replica has files. */
 import { realpath } from "node:fs/promises";
 import { join } from "node:path";
-import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { FILES_OF_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { OPT_OUT } from "../../../contract/lost-data.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -22,6 +22,11 @@ export interface WrittenMount {
   readonly path: string;
 }
 
+interface Advice {
+  readonly flag: string;
+  readonly entry: string;
+}
+
 interface ContainerMounts {
   /** The paths of all mounts. The managers have checked one of the spec that takes the place of an image's volume. */
   readonly targets: readonly string[];
@@ -40,12 +45,23 @@ async function hasFilesBelow({ target, path }: WrittenMount, inner: string): Pro
   return (await resolved(join(path, rest))) === directory && !(await isKnownEmpty(directory));
 }
 
-/** The value of `--mount-add` that shows the files below `inner` again. */
-function innerMount({ type, source, subpath = "", target }: WrittenMount, inner: string): string {
+/** The mount that shows the files below `inner` again: as the value of `--mount-add`, and as an entry of a Compose file. */
+function innerMount({ type, source, subpath = "", target }: WrittenMount, inner: string): Advice {
   const rest = inner.slice(target.length + 1);
-  return type === "bind"
-    ? `type=bind,source=${join(source, rest)},target=${inner}`
-    : `type=volume,source=${source},volume-subpath=${join(subpath, rest)},target=${inner}`;
+  if (type === "bind") {
+    const directory = join(source, rest);
+    return {
+      flag: `type=bind,source=${directory},target=${inner}`,
+      entry: `${directory}:${inner}`,
+    };
+  }
+  const path = join(subpath, rest);
+  // Only the Compose file knows the volume's key, or that it stands for a directory of the project.
+  const entry = `{ type: volume, source: SOURCE, target: ${inner}, volume: { subpath: ${rest} } }, with the source that is mounted at ${target} (for a directory: SOURCE/${rest}:${inner}),`;
+  return {
+    flag: `type=volume,source=${source},volume-subpath=${path},target=${inner}`,
+    entry: type === "image" ? inner : entry,
+  };
 }
 
 /** @throws SwarmError `failed-precondition` if the container would not see files that are in one of `written` */
@@ -57,15 +73,20 @@ export async function mustGetFiles(
   const update = `swarm service update ${shellWord(serviceAnnotations?.name ?? "")}`;
   // The next deployment of a stack would undo a mount that is not in its files.
   const isInStack = Boolean(serviceAnnotations?.labels[STACK_LABEL]);
+  const isRun = serviceAnnotations?.labels[FILES_OF_LABEL] !== undefined;
   const earlier = targets.filter((target) => !added.includes(target));
   for (const one of written) {
     const { source, target, path } = one;
     const isOfImage = one.type === "image";
-    const refusal = (cause: string, at: string, mount: string): Error => {
-      const entry = isOfImage ? at : `a mount of that directory at ${at}`;
+    const refusal = (cause: string, { flag, entry }: Advice): Error => {
+      if (isRun)
+        return failedPrecondition(
+          `${cause}, and discard what the command writes there. To see them, add ${entry} to the service's volumes in its Compose file`,
+          { details: NEVER_RAN },
+        );
       const keep = isInStack
         ? `add ${entry} to the service's volumes in its Compose file, and deploy it again`
-        : `${update} --mount-add ${shellWord(mount)}`;
+        : `${update} --mount-add ${shellWord(flag)}`;
       const volume = isOfImage ? `, and the volume: swarm volume rm --force ${source}` : "";
       return failedPrecondition(
         `${cause}. To go on with them at that path: ${keep}. ` +
@@ -76,8 +97,7 @@ export async function mustGetFiles(
     if (!targets.includes(target) && !sources.includes(source) && !(await isKnownEmpty(path)))
       throw refusal(
         `the image declares no volume at ${target}, where the replica has files in ${source}`,
-        target,
-        `type=volume,target=${target}`,
+        { flag: `type=volume,target=${target}`, entry: target },
       );
     for (const inner of added) {
       // A mount between the two hid these files before.
@@ -87,7 +107,6 @@ export async function mustGetFiles(
       if (!isCovered && (await hasFilesBelow(one, inner)))
         throw refusal(
           `the image declares a new volume at ${inner}, which would hide the replica's files there in ${source}`,
-          inner,
           innerMount(one, inner),
         );
     }
