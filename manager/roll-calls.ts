@@ -24,7 +24,7 @@ export interface FollowerLink {
 export interface RollCallModules extends Pick<DispatcherModules, "clock" | "log" | "store"> {
   readonly raft: Pick<RaftNode, "status" | "transferLeadership">;
   /** Undefined while this manager does not lead. */
-  readonly health: () => Pick<NodeHealth, "doubtful" | "heard"> | undefined;
+  readonly health: () => Pick<NodeHealth, "suspects" | "heard"> | undefined;
   readonly connect: (addr: string) => FollowerLink;
 }
 
@@ -76,7 +76,7 @@ export async function runRollCalls(modules: RollCallModules, signal: AbortSignal
   scope.run(async (inner) => {
     for (let round = 1; ; round++) {
       await sleep(clock, ROUND_MS.pause, inner);
-      const nodeIds = health()?.doubtful(round % ROUNDS_PER_FULL_ROUND === 0) ?? [];
+      const nodeIds = health()?.suspects(round % ROUNDS_PER_FULL_ROUND === 0) ?? [];
       if (nodeIds.length === 0) {
         if (openCalls === 0) closeLinks();
         continue;

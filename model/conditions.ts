@@ -1,5 +1,9 @@
 /** What the conditions of a node mean for its tasks. */
-import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../contract/brake.ts";
+import {
+  EVICTION_DELAY_MS,
+  EVICTION_INTERVAL_MS,
+  isMassFailure,
+} from "../contract/eviction-rate-limit.ts";
 import { ruleOf } from "../contract/node-conditions.ts";
 import { NodeState, type Node, type NodeCondition, type TaskSpec } from "../proto/generated.ts";
 import { isLost } from "./task-state.ts";
@@ -37,12 +41,14 @@ export function hasEngineFailed(node: Node | undefined): boolean {
   return conditionsOf(node).some(isAboutRuntime);
 }
 
-/** How long the brake delays replacing the tasks of each node with a failed engine; empty unless many have failed. */
+/** How long the eviction rate limit delays replacing the tasks of each node with a failed engine; empty unless many have failed. */
 export function engineHolds(nodes: Iterable<Node>): ReadonlyMap<string, number> {
   const up = [...nodes].filter((node) => !isLost(node));
   const failed = up.filter(hasEngineFailed).map(({ id }) => id);
-  if (!isMany(failed.length, up.length)) return new Map();
-  return new Map(failed.toSorted().map((id, at) => [id, BRAKE_HOLD_MS + at * BRAKE_STEP_MS]));
+  if (!isMassFailure(failed.length, up.length)) return new Map();
+  return new Map(
+    failed.toSorted().map((id, at) => [id, EVICTION_DELAY_MS + at * EVICTION_INTERVAL_MS]),
+  );
 }
 
 /** Whether a node with this condition gets only tasks that fit nowhere else. */

@@ -7,7 +7,7 @@ import {
 } from "../../contract/node-conditions.ts";
 import type { Graces } from "../../model/graces.ts";
 import { NodeState, type NodeStatus } from "../../proto/generated.ts";
-import { Brake, type Census } from "./brake.ts";
+import { EvictionRateLimit, type Census } from "./eviction-rate-limit.ts";
 import type { DispatcherTimes } from "./options.ts";
 
 /**
@@ -48,29 +48,29 @@ const DOWN_MESSAGES: Readonly<Record<Cause, string>> = {
   refused: "the node was refused, and no longer tries to connect",
 };
 
-export type StatusVerdict = Pick<NodeStatus, "state" | "message" | "absence">;
+export type StatusDecision = Pick<NodeStatus, "state" | "message" | "absence">;
 
-const SUSPECTED: StatusVerdict = {
+const SUSPECTED: StatusDecision = {
   state: NodeState.DISCONNECTED,
   message: "connection lost, waiting for the node to reconnect",
   absence: null,
 };
-const UNKNOWN: StatusVerdict = {
+const UNKNOWN: StatusDecision = {
   state: NodeState.UNKNOWN,
   message: NEW_LEADER_MESSAGE,
   absence: null,
 };
-const HELD: StatusVerdict = {
+const HELD: StatusDecision = {
   state: NodeState.DISCONNECTED,
   message: "many nodes are silent at once, so its tasks are not replaced yet",
   absence: { countedMs: 0, held: true, mayBeBooting: false },
 };
-const CUT_OFF: StatusVerdict = { ...SUSPECTED, message: CUT_OFF_MESSAGE };
+const CUT_OFF: StatusDecision = { ...SUSPECTED, message: CUT_OFF_MESSAGE };
 
 export interface Beginning {
   readonly cause: Cause;
   readonly status: NodeStatus | null;
-  /** Whether the node counts for the brake: it has been up, and has announced no departure. */
+  /** Whether the node counts for the eviction rate limit: it has been up, and has announced no departure. */
   readonly isSilent: boolean;
   /** More time for a new connection, while many other nodes may need one too. */
   readonly connectMs: number;
@@ -80,7 +80,7 @@ export interface Beginning {
   readonly followsStall?: boolean;
 }
 
-/** What the verdicts depend on, besides time. */
+/** What the decisions depend on, besides time. */
 export interface Circumstances {
   readonly graces: Graces;
   /** The absences after which some task may be replaced, milliseconds. */
@@ -106,7 +106,7 @@ interface Entry {
   readonly began: Readings;
   readonly mayBeBooting: boolean;
   /** The status that is stored, or about to be written. */
-  verdict: StatusVerdict | null;
+  decision: StatusDecision | null;
   isSilent: boolean;
   /** When it last answered another manager, on the awake clock. */
   heardAtMs?: number;
@@ -121,7 +121,7 @@ interface Entry {
 export class Absences {
   readonly #times: DispatcherTimes;
   readonly #entries = new Map<string, Entry>();
-  readonly #brake = new Brake();
+  readonly #rateLimit = new EvictionRateLimit();
   #now: Readings = { awakeMs: 0, openMs: 0, calmMs: 0 };
   #arrivedAtMs = -Infinity;
   /** Whether a crowd was still away when the last node registered. The clocks stand still while no node is away. */
@@ -169,7 +169,7 @@ export class Absences {
       openMs: openMs + Math.max(searchMs, mayWait ? connectMs : 0),
       calmMs: calmMs + connectMs,
     };
-    const entry = { cause, began, mayBeBooting, verdict: status, isSilent, count: undefined };
+    const entry = { cause, began, mayBeBooting, decision: status, isSilent, count: undefined };
     this.#entries.set(nodeId, entry);
   }
 
@@ -195,46 +195,47 @@ export class Absences {
   }
 
   /** The nodes to ask the other managers about. Those that are DOWN or held, and have not answered, only with `isFull`. */
-  doubtful(isFull: boolean, { graces, isUnreachable }: Circumstances): readonly string[] {
-    const doubtful = [...this.#entries].filter(([nodeId, entry]) => {
-      const { cause, verdict } = entry;
+  suspects(isFull: boolean, { graces, isUnreachable }: Circumstances): readonly string[] {
+    const suspects = [...this.#entries].filter(([nodeId, entry]) => {
+      const { cause, decision } = entry;
       if (this.#isHeard(entry)) return true;
-      if (verdict?.state === NodeState.DOWN || verdict?.absence?.held) return isFull;
+      if (decision?.state === NodeState.DOWN || decision?.absence?.held) return isFull;
       const leftMs = this.#downAfterMs(cause, graces) - this.#awayMs(entry);
       return leftMs <= this.#times.brokenStreamGraceMs || isUnreachable(nodeId);
     });
-    return doubtful.map(([nodeId]) => nodeId);
+    return suspects.map(([nodeId]) => nodeId);
   }
 
-  /** Releases the brake for the nodes that are silent now. Returns the ids of those that it held. */
-  releaseBrake(): readonly string[] {
-    const held = [...this.#entries].filter(([, { verdict }]) => verdict?.absence?.held);
+  /** Lifts the eviction rate limit for the nodes that are silent now. Returns the ids of those that it held. */
+  liftRateLimit(): readonly string[] {
+    const held = [...this.#entries].filter(([, { decision }]) => decision?.absence?.held);
     if (held.length === 0) return [];
     for (const entry of this.#entries.values()) entry.isSilent = false;
-    this.#brake.release();
+    this.#rateLimit.release();
     return held.map(([nodeId]) => nodeId);
   }
 
   /** Returns the status changes that are due, and whether more can become due as time passes. */
   judge(facts: Circumstances): {
-    readonly verdicts: ReadonlyMap<string, StatusVerdict>;
+    readonly decisions: ReadonlyMap<string, StatusDecision>;
     readonly isPending: boolean;
   } {
     let counted: Census | undefined;
     const census = (): Census => (counted ??= { nodes: facts.nodes, silent: this.#silent });
-    if (this.#brake.isEngaged) this.#brake.observe(census(), this.#now.openMs);
-    const verdicts = new Map<string, StatusVerdict>();
+    if (this.#rateLimit.isEngaged) this.#rateLimit.observe(census(), this.#now.openMs);
+    const decisions = new Map<string, StatusDecision>();
     let isPending = false;
     for (const [nodeId, entry] of this.#entries) {
-      const isDown = entry.verdict?.state === NodeState.DOWN;
+      const isDown = entry.decision?.state === NodeState.DOWN;
       const found = isDown
         ? this.#counted(nodeId, entry, facts)
         : this.#early(nodeId, entry, facts, census);
-      const verdict = entry.mayBeBooting ? asBooting(found, entry.verdict) : found;
-      if (verdict && verdict !== entry.verdict) verdicts.set(nodeId, (entry.verdict = verdict));
+      const decision = entry.mayBeBooting ? asBooting(found, entry.decision) : found;
+      if (decision && decision !== entry.decision)
+        decisions.set(nodeId, (entry.decision = decision));
       isPending ||= this.#isHeard(entry) || this.#nextMs(nodeId, entry, facts) < Infinity;
     }
-    return { verdicts, isPending };
+    return { decisions, isPending };
   }
 
   get #isArriving(): boolean {
@@ -243,15 +244,15 @@ export class Absences {
 
   get #isCrowded(): boolean {
     let count = 0;
-    for (const { verdict } of this.#entries.values())
-      if (verdict?.state !== NodeState.DOWN && ++count === CROWD_NODES_MIN) return true;
+    for (const { decision } of this.#entries.values())
+      if (decision?.state !== NodeState.DOWN && ++count === CROWD_NODES_MIN) return true;
     return false;
   }
 
   get #silent(): number {
     let count = 0;
-    for (const { isSilent, verdict } of this.#entries.values())
-      if (isSilent && verdict?.state !== NodeState.DOWN) count++;
+    for (const { isSilent, decision } of this.#entries.values())
+      if (isSilent && decision?.state !== NodeState.DOWN) count++;
     return count;
   }
 
@@ -279,15 +280,15 @@ export class Absences {
     }[cause];
   }
 
-  /** The verdict on a node that is not DOWN yet; undefined if its status stays. */
+  /** The decision on a node that is not DOWN yet; undefined if its status stays. */
   #early(
     nodeId: string,
     entry: Entry,
     facts: Circumstances,
     census: () => Census,
-  ): StatusVerdict | undefined {
+  ): StatusDecision | undefined {
     const { suspectMs, brokenStreamGraceMs, newLeaderGraceMs } = this.#times;
-    const { cause, verdict } = entry;
+    const { cause, decision } = entry;
     const awakeMs = this.#now.awakeMs - entry.began.awakeMs;
     const isHeard = this.#isHeard(entry);
     // Often it is the previous leader. Raft has a thread of its own, so load does not mislead it.
@@ -300,28 +301,28 @@ export class Absences {
       // It runs, and so do its tasks.
       const dueMs = isHeard ? Math.max(downAfterMs, facts.graces.restartMs) : downAfterMs;
       if (awayMs < dueMs) return CUT_OFF;
-      // The brake is asked last, because each node that it allows uses up a part of its allowance.
-      if (entry.isSilent && !this.#brake.allows(census(), this.#now.openMs)) return HELD;
+      // The eviction rate limit is asked last, because each node that it allows uses up a part of its allowance.
+      if (entry.isSilent && !this.#rateLimit.allows(census(), this.#now.openMs)) return HELD;
       return this.#down(entry, isHeard ? CUT_OFF_MESSAGE : DOWN_MESSAGES[cause], dueMs, facts);
     }
-    // Before the time is up, only a READY node changes its status, so a verdict never becomes milder here.
-    if (verdict?.state !== NodeState.READY) return undefined;
+    // Before the time is up, only a READY node changes its status, so a decision never becomes milder here.
+    if (decision?.state !== NodeState.READY) return undefined;
     if (cause === "connection" && awakeMs >= suspectMs) return SUSPECTED;
     return cause === "new-leader" && awayMs >= newLeaderGraceMs ? UNKNOWN : undefined;
   }
 
-  #down(entry: Entry, message: string, dueMs: number, { graces }: Circumstances): StatusVerdict {
+  #down(entry: Entry, message: string, dueMs: number, { graces }: Circumstances): StatusDecision {
     const fromMs = Math.max(dueMs, extraMs(entry, graces));
     entry.count = { baseMs: DEFAULTS.statelessGraceMs, fromMs };
     const absence = { countedMs: this.#countOf(entry, graces), held: false, mayBeBooting: false };
     return { state: NodeState.DOWN, message, absence };
   }
 
-  /** The verdict on a node that is DOWN, if it has passed its next deadline, or has begun or ceased to answer others. */
-  #counted(nodeId: string, entry: Entry, facts: Circumstances): StatusVerdict | undefined {
+  /** The decision on a node that is DOWN, if it has passed its next deadline, or has begun or ceased to answer others. */
+  #counted(nodeId: string, entry: Entry, facts: Circumstances): StatusDecision | undefined {
     const countedMs = this.#countOf(entry, facts.graces);
-    if (!entry.verdict) return undefined;
-    const { state, message, absence } = entry.verdict;
+    if (!entry.decision) return undefined;
+    const { state, message, absence } = entry.decision;
     const isHeard = this.#isHeard(entry);
     // Without an absence, the node has left or was evicted.
     if (absence && isHeard !== (message === CUT_OFF_MESSAGE))
@@ -333,7 +334,7 @@ export class Absences {
   #countOf(entry: Entry, graces: Graces): number {
     // The previous leader has declared it down.
     entry.count ??= {
-      baseMs: entry.verdict?.absence?.countedMs ?? 0,
+      baseMs: entry.decision?.absence?.countedMs ?? 0,
       fromMs: extraMs(entry, graces),
     };
     const { baseMs, fromMs } = entry.count;
@@ -341,10 +342,10 @@ export class Absences {
   }
 
   /** The absence at which the node's status changes next; Infinity if time changes nothing. */
-  #nextMs(nodeId: string, { cause, verdict }: Entry, facts: Circumstances): number {
-    if (verdict?.state !== NodeState.DOWN) return this.#downAfterMs(cause, facts.graces);
-    if (!verdict.absence) return Infinity;
-    const { countedMs } = verdict.absence;
+  #nextMs(nodeId: string, { cause, decision }: Entry, facts: Circumstances): number {
+    if (decision?.state !== NodeState.DOWN) return this.#downAfterMs(cause, facts.graces);
+    if (!decision.absence) return Infinity;
+    const { countedMs } = decision.absence;
     const nextMs = Math.min(...facts.deadlines(nodeId).filter((ms) => ms > countedMs));
     return nextMs === Infinity ? nextMs : Math.min(nextMs, countedMs + CHECKPOINT_MS);
   }
@@ -352,15 +353,15 @@ export class Absences {
 
 /** Sets `mayBeBooting` on `found`, or else on `last`. Undefined if that changes nothing. */
 function asBooting(
-  found: StatusVerdict | undefined,
-  last: StatusVerdict | null,
-): StatusVerdict | undefined {
+  found: StatusDecision | undefined,
+  last: StatusDecision | null,
+): StatusDecision | undefined {
   const unmarked = found ?? last;
   if (!unmarked || unmarked.absence?.mayBeBooting) return undefined;
   const { state, message, absence } = unmarked;
   const { countedMs = 0, held = false } = absence ?? {};
-  const verdict = { state, message, absence: { countedMs, held, mayBeBooting: true } };
-  return isDeepStrictEqual(verdict, last) ? undefined : verdict;
+  const decision = { state, message, absence: { countedMs, held, mayBeBooting: true } };
+  return isDeepStrictEqual(decision, last) ? undefined : decision;
 }
 
 /** Time added to all grace periods but the shortest. */

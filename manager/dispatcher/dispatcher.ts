@@ -154,7 +154,7 @@ export class Dispatcher implements DispatcherApi {
 
   /** See `EvictNodesRequest`; takes ids. Returns the ids of the nodes that it concerned. */
   async evict(nodeIds: readonly string[], call: Call): Promise<readonly string[]> {
-    if (nodeIds.length === 0) return this.health.releaseBrake();
+    if (nodeIds.length === 0) return this.health.liftRateLimit();
     for (const nodeId of nodeIds) await this.health.evict(nodeId, call);
     return nodeIds;
   }

@@ -21,7 +21,7 @@ import {
 import type { Controller } from "../store/controller.ts";
 import { isLeadershipLoss } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
-import { Absences, type Cause, type Circumstances, type StatusVerdict } from "./absences.ts";
+import { Absences, type Cause, type Circumstances, type StatusDecision } from "./absences.ts";
 import { connectAllMs } from "./admission.ts";
 import { LEFT_MESSAGE } from "../../contract/node-conditions.ts";
 import {
@@ -42,7 +42,7 @@ const ABSENCES_PER_TICK = 500;
 const LONG_STALL_MS = 2_000;
 
 /** The status of a node with a session, by what it has announced. */
-const CONNECTED: Readonly<Record<Departure, StatusVerdict>> = {
+const CONNECTED: Readonly<Record<Departure, StatusDecision>> = {
   [Departure.NONE]: { state: NodeState.READY, message: "", absence: null },
   [Departure.RESTART]: {
     state: NodeState.DISCONNECTED,
@@ -61,19 +61,19 @@ const CONNECTED: Readonly<Record<Departure, StatusVerdict>> = {
   },
 };
 
-const EVICTED: StatusVerdict = {
+const EVICTED: StatusDecision = {
   state: NodeState.DOWN,
   message: "evicted by a user",
   absence: null,
 };
 
-const ENGINE_STOPPED: StatusVerdict = {
+const ENGINE_STOPPED: StatusDecision = {
   state: NodeState.DOWN,
   message: "swarmd was stopped, and its containers have ended since",
   absence: make("Absence"),
 };
 
-/** A write of verdicts; `done` settles when the store shows the result. */
+/** A write of decisions; `done` settles when the store shows the result. */
 interface Writing {
   readonly nodeIds: ReadonlySet<string>;
   readonly done: Promise<unknown>;
@@ -86,7 +86,7 @@ export interface Presence {
   readonly isColdStart?: boolean | undefined;
 }
 
-function shows(status: NodeStatus | null, { state, message, absence }: StatusVerdict): boolean {
+function shows(status: NodeStatus | null, { state, message, absence }: StatusDecision): boolean {
   if (status?.state !== state || status.message !== message) return false;
   return isDeepStrictEqual(status.absence ?? null, absence);
 }
@@ -121,7 +121,7 @@ function hasAwaitedData(view: StoreView, node: Node): boolean {
 }
 
 /**
- * The only writer of `node.status` on the leader. It writes what nodes announce, and the verdicts of {@link Absences} on
+ * The only writer of `node.status` on the leader. It writes what nodes announce, and the decisions of {@link Absences} on
  * those without a session.
  */
 export class NodeHealth implements Controller {
@@ -130,7 +130,7 @@ export class NodeHealth implements Controller {
   readonly #presence: Presence;
   readonly #absences: Absences;
   /** Not written yet. */
-  readonly #verdicts = new Map<string, StatusVerdict>();
+  readonly #decisions = new Map<string, StatusDecision>();
   /** The latest write, in progress or finished. */
   #writing: Writing | undefined;
   /** The latest registration of each node, until it is written or has failed. */
@@ -176,7 +176,7 @@ export class NodeHealth implements Controller {
   async ready(nodeId: string, description: NodeDescription, addr: string): Promise<void> {
     this.#countTime();
     this.#absences.returned(nodeId);
-    this.#verdicts.delete(nodeId);
+    this.#decisions.delete(nodeId);
     const written = this.#register(nodeId, description, addr);
     this.#registering.set(nodeId, written);
     try {
@@ -197,16 +197,16 @@ export class NodeHealth implements Controller {
   refused(nodeId: string, message: string): void {
     const node = this.#modules.store.view.node.get(nodeId);
     if (!node || shows(node.status, EVICTED)) return;
-    const verdict = { state: NodeState.DISCONNECTED, message, absence: null };
+    const decision = { state: NodeState.DISCONNECTED, message, absence: null };
     this.#countTime();
     this.#absences.begin(nodeId, {
       cause: "refused",
-      status: make("NodeStatus", verdict),
+      status: make("NodeStatus", decision),
       isSilent: false,
       connectMs: connectAllMs(this.#modules.store.view.node.size),
       mayBeBooting: false,
     });
-    this.#verdicts.set(nodeId, verdict);
+    this.#decisions.set(nodeId, decision);
     this.#wake();
     this.#keepTicking();
   }
@@ -235,9 +235,9 @@ export class NodeHealth implements Controller {
     if (isOver && !this.#presence.isConnected(nodeId)) this.disconnected(nodeId);
   }
 
-  /** See {@link Absences.doubtful}. */
-  doubtful(isFull: boolean): readonly string[] {
-    return this.#absences.size === 0 ? [] : this.#absences.doubtful(isFull, this.#circumstances());
+  /** See {@link Absences.suspects}. */
+  suspects(isFull: boolean): readonly string[] {
+    return this.#absences.size === 0 ? [] : this.#absences.suspects(isFull, this.#circumstances());
   }
 
   /** The nodes have just answered another manager. */
@@ -246,9 +246,9 @@ export class NodeHealth implements Controller {
     this.#keepTicking();
   }
 
-  /** Releases the brake, so that the held nodes are marked down. Returns their ids. */
-  releaseBrake(): readonly string[] {
-    return this.#absences.releaseBrake();
+  /** Lifts the eviction rate limit, so that the held nodes are marked down. Returns their ids. */
+  liftRateLimit(): readonly string[] {
+    return this.#absences.liftRateLimit();
   }
 
   /**
@@ -274,13 +274,13 @@ export class NodeHealth implements Controller {
   }
 
   async act(signal: AbortSignal): Promise<number | undefined> {
-    const batch = firstOf(this.#verdicts, CHANGES_PER_TRANSACTION_MAX);
+    const batch = firstOf(this.#decisions, CHANGES_PER_TRANSACTION_MAX);
     if (batch.length === 0) return undefined;
-    for (const [nodeId] of batch) this.#verdicts.delete(nodeId);
+    for (const [nodeId] of batch) this.#decisions.delete(nodeId);
     const done = this.#write(batch, signal);
     this.#writing = { nodeIds: new Set(batch.map(([nodeId]) => nodeId)), done };
     if (!(await done)) return RETRY_MS;
-    return this.#verdicts.size > 0 ? 0 : undefined;
+    return this.#decisions.size > 0 ? 0 : undefined;
   }
 
   async #register(nodeId: string, reported: NodeDescription, addr: string): Promise<void> {
@@ -288,15 +288,15 @@ export class NodeHealth implements Controller {
     const judged = this.#writing?.nodeIds.has(nodeId) ? this.#writing.done : undefined;
     const earlier = this.#registering.get(nodeId);
     if (judged || earlier) await Promise.allSettled([judged, earlier]);
-    const verdict = CONNECTED[reported.departure] ?? CONNECTED[Departure.RESTART];
+    const decision = CONNECTED[reported.departure] ?? CONNECTED[Departure.RESTART];
     await this.#modules.store.update((tx) => {
       const node = tx.view.node.get(nodeId);
       if (!node) return;
       const description = withKnownEngine(reported, node.description);
-      const isSame = shows(node.status, verdict) && node.status?.addr === addr;
+      const isSame = shows(node.status, decision) && node.status?.addr === addr;
       // Most nodes are unchanged when they connect to a new leader.
       if (isSame && isSameDescription(node.description, description)) return;
-      tx.update("node", { ...node, description, status: this.#statusOf(node, verdict, addr) });
+      tx.update("node", { ...node, description, status: this.#statusOf(node, decision, addr) });
     });
   }
 
@@ -331,7 +331,7 @@ export class NodeHealth implements Controller {
 
   #forget(nodeId: string): void {
     this.#absences.forget(nodeId);
-    this.#verdicts.delete(nodeId);
+    this.#decisions.delete(nodeId);
   }
 
   #gracesChanged(): void {
@@ -360,9 +360,9 @@ export class NodeHealth implements Controller {
     this.#tick = undefined;
     if (++this.#ticksUnjudged * ABSENCES_PER_TICK < this.#absences.size) return this.#keepTicking();
     this.#ticksUnjudged = 0;
-    const { verdicts, isPending } = this.#absences.judge(this.#circumstances());
-    for (const [nodeId, verdict] of verdicts) this.#verdicts.set(nodeId, verdict);
-    if (verdicts.size > 0) this.#wake();
+    const { decisions, isPending } = this.#absences.judge(this.#circumstances());
+    for (const [nodeId, decision] of decisions) this.#decisions.set(nodeId, decision);
+    if (decisions.size > 0) this.#wake();
     if (isPending) this.#keepTicking();
   }
 
@@ -390,27 +390,32 @@ export class NodeHealth implements Controller {
 
   #statusOf(
     { status }: Node,
-    verdict: StatusVerdict,
+    decision: StatusDecision,
     addr: string = status?.addr ?? "",
   ): NodeStatus {
-    const sinceMs = status?.state === verdict.state ? status.sinceMs : 0;
-    return { ...verdict, addr, sinceMs: sinceMs || this.#modules.clock.now(), unreachableFrom: [] };
+    const sinceMs = status?.state === decision.state ? status.sinceMs : 0;
+    return {
+      ...decision,
+      addr,
+      sinceMs: sinceMs || this.#modules.clock.now(),
+      unreachableFrom: [],
+    };
   }
 
   async #write(
-    batch: readonly (readonly [string, StatusVerdict])[],
+    batch: readonly (readonly [string, StatusDecision])[],
     signal: AbortSignal,
   ): Promise<boolean> {
-    // Wait for pending registrations. Otherwise a verdict equal to the stored status is skipped, and then overwritten.
+    // Wait for pending registrations. Otherwise a decision equal to the stored status is skipped, and then overwritten.
     const earlier = batch.flatMap(([nodeId]) => this.#registering.get(nodeId) ?? []);
     if (earlier.length > 0) await Promise.allSettled(earlier);
     try {
       await this.#modules.store.update((tx) => {
-        for (const [nodeId, verdict] of batch) {
+        for (const [nodeId, decision] of batch) {
           const node = tx.view.node.get(nodeId);
-          if (!node || this.#presence.isConnected(nodeId) || shows(node.status, verdict)) continue;
+          if (!node || this.#presence.isConnected(nodeId) || shows(node.status, decision)) continue;
           if (shows(node.status, EVICTED)) continue;
-          tx.update("node", { ...node, status: this.#statusOf(node, verdict) });
+          tx.update("node", { ...node, status: this.#statusOf(node, decision) });
         }
       }, signal);
       return true;
@@ -418,9 +423,9 @@ export class NodeHealth implements Controller {
       if (signal.aborted || isLeadershipLoss(error)) return true;
       this.#modules.log.warn({ err: error }, "node states could not be written; trying again");
       this.#modules.faults?.failed({ loop: "nodeHealth" }, error);
-      for (const [nodeId, verdict] of batch)
-        if (this.#absences.has(nodeId) && !this.#verdicts.has(nodeId))
-          this.#verdicts.set(nodeId, verdict);
+      for (const [nodeId, decision] of batch)
+        if (this.#absences.has(nodeId) && !this.#decisions.has(nodeId))
+          this.#decisions.set(nodeId, decision);
       return false;
     }
   }

@@ -1,7 +1,7 @@
 /** Findings from the conditions that nodes report about themselves. */
 import { reportsConditions } from "../../contract/views/conditions.ts";
 import { someNames } from "../../contract/views/node-versions.ts";
-import { isMany } from "../../contract/brake.ts";
+import { isMassFailure } from "../../contract/eviction-rate-limit.ts";
 import type { KnownFinding, Subject } from "../../contract/api/skep-types.ts";
 import type { Node, NodeCondition } from "../../contract/api/types.ts";
 import { PRIVATE_MOUNTS_COMMAND } from "../../contract/engine-mounts.ts";
@@ -102,13 +102,13 @@ function findingOf(facts: Facts, about: Subject, condition: NodeCondition): Know
   };
 }
 
-/** Reports that the brake delays replacing the tasks of nodes whose engines failed together. */
-function brakeFindings(nodes: readonly Node[]): readonly KnownFinding[] {
+/** Reports that the eviction rate limit delays replacing the tasks of nodes whose engines failed together. */
+function rateLimitFindings(nodes: readonly Node[]): readonly KnownFinding[] {
   const up = nodes.filter(({ Status }) => Status.State !== "down");
   const failed = up.filter(({ Status }) =>
     Status.Conditions?.some(({ Type }) => Type === "Runtime"),
   );
-  if (!isMany(failed.length, up.length)) return [];
+  if (!isMassFailure(failed.length, up.length)) return [];
   return [
     {
       Code: "many-engines-failed",
@@ -135,6 +135,6 @@ export const conditions: Check = (facts) => {
   const checked = facts.nodes ? `${nodes.filter(reportsConditions).length} checked` : "this node";
   return {
     well: `conditions (${checked})`,
-    findings: [...brakeFindings(nodes), ...findings],
+    findings: [...rateLimitFindings(nodes), ...findings],
   };
 };

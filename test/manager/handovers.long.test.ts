@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
 import { openControl } from "../../manager/control/control.ts";
-import { OverlayBooks } from "../../manager/dispatcher/networks/overlay-books.ts";
+import { OverlayMapLogs } from "../../manager/dispatcher/networks/overlay-map-logs.ts";
 import { runHandovers } from "../../manager/handovers.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
 import { hostsOf, proxyOf } from "../../manager/sites/site-lookup.ts";
@@ -66,7 +66,7 @@ for (const [kind, at] of [
     };
     let harness: Harness;
     let api: ControlApi;
-    let books: OverlayBooks;
+    let mapLogs: OverlayMapLogs;
     const view = () => harness.store.view;
     const stored = (name: string) => view().service.resolve(name);
 
@@ -104,8 +104,8 @@ for (const [kind, at] of [
         const proxy = { id: "p", serviceId: "caddy", networkId: "proxy", spec: make("ProxySpec") };
         tx.create("proxy", make("Proxy", proxy));
       });
-      books = new OverlayBooks(view());
-      store.onCommit(({ events }) => events.forEach((event) => books.mark(event)));
+      mapLogs = new OverlayMapLogs(view());
+      store.onCommit(({ events }) => events.forEach((event) => mapLogs.mark(event)));
     });
     afterEach(() => harness.stop());
 
@@ -135,10 +135,10 @@ for (const [kind, at] of [
 
     /** The images that a client reaches, by the proxy's routes and the map that nodes get. */
     function reached(number: number): string {
-      const book = books.book(kind === "site" ? "proxy" : "ingress", view())!;
-      books.catchUp(view(), Infinity);
-      const items = new Map<string, ReturnType<typeof book.since>[0]["changes"][0]>();
-      for (const change of book.since(undefined).flatMap(({ changes }) => changes)) {
+      const mapLog = mapLogs.mapLog(kind === "site" ? "proxy" : "ingress", view())!;
+      mapLogs.catchUp(view(), Infinity);
+      const items = new Map<string, ReturnType<typeof mapLog.since>[0]["changes"][0]>();
+      for (const change of mapLog.since(undefined).flatMap(({ changes }) => changes)) {
         const id =
           change.item === "service"
             ? change.service.serviceId
@@ -192,7 +192,7 @@ for (const [kind, at] of [
       await harness.clock.advance(1_000);
       await harness.stop();
       harness.start();
-      books = new OverlayBooks(view());
+      mapLogs = new OverlayMapLogs(view());
       assert.match(await texts(), /is served by the old tasks of web until front is ready/);
       assert.deepEqual(await minute(81), ["old > slow"]);
       assert.deepEqual([alive(), view().handover.size], [["slow"], 0]);

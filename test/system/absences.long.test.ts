@@ -44,7 +44,7 @@ describe("unreachable nodes", function () {
 
   it("pauses replacements when most nodes are silent, reports it, and proceeds on request", async () => {
     await Promise.all(["w1", "w2", "w3"].map((name) => cluster.node(name).stop("SIGKILL")));
-    await until("the doctor reports the brake", async () => {
+    await until("the doctor reports the eviction rate limit", async () => {
       assert.match(
         (await swarm("doctor")).out,
         /3 of 4 nodes went silent together.*swarm node evict --held/,

@@ -1,11 +1,11 @@
 import type { NetworkMapMessage, OverlayUpdate } from "../../../proto/generated.ts";
-import type { Listener, Progress } from "./frontier.ts";
-import type { OverlayBook } from "./overlay-book.ts";
+import type { Listener, Progress } from "./revision-tracker.ts";
+import type { OverlayMapLog } from "./overlay-map-log.ts";
 
 const NOTHING: readonly NetworkMapMessage[] = [];
 
 interface Subscription {
-  readonly book: OverlayBook;
+  readonly mapLog: OverlayMapLog;
   readonly progress: Progress;
   /** The revision that the node was sent; undefined if it has none. */
   sent: number | undefined;
@@ -44,17 +44,17 @@ export class MapReader {
   }
 
   /** Sets the maps of the overlays that the node uses, and who is notified of their changes. */
-  subscribe(books: readonly OverlayBook[], listener?: Listener): void {
-    const before = new Map(this.#subscriptions.map((one) => [one.book, one]));
-    this.#subscriptions = books.map((book) => ({
-      book,
-      progress: book.frontier.expect(this.#nodeId, listener),
-      sent: before.get(book)?.sent,
+  subscribe(mapLogs: readonly OverlayMapLog[], listener?: Listener): void {
+    const before = new Map(this.#subscriptions.map((one) => [one.mapLog, one]));
+    this.#subscriptions = mapLogs.map((mapLog) => ({
+      mapLog,
+      progress: mapLog.tracker.expect(this.#nodeId, listener),
+      sent: before.get(mapLog)?.sent,
     }));
-    for (const book of books) before.delete(book);
-    for (const { frontier } of before.keys()) frontier.leave(this.#nodeId);
+    for (const mapLog of mapLogs) before.delete(mapLog);
+    for (const { tracker } of before.keys()) tracker.leave(this.#nodeId);
     this.#hasDropped ||= before.size > 0;
-    // A frontier that had dropped the node no longer knows what it has applied.
+    // A tracker that had dropped the node no longer knows what it has applied.
     if (!this.isWaiting) this.#report();
   }
 
@@ -81,11 +81,11 @@ export class MapReader {
     this.subscribe([]);
   }
 
-  /** Tells the frontiers that the node has applied all that it was sent. */
+  /** Tells the trackers that the node has applied all that it was sent. */
   #report(): void {
-    for (const { book, progress, sent } of this.#subscriptions)
+    for (const { mapLog, progress, sent } of this.#subscriptions)
       if (sent !== undefined && sent !== progress.revision)
-        book.frontier.reach(progress, sent, book.revision);
+        mapLog.tracker.reach(progress, sent, mapLog.revision);
   }
 
   /** The usual case: only one map has changes, which are sent to all nodes in the same message. */
@@ -98,20 +98,20 @@ export class MapReader {
       only = subscription;
     }
     if (only?.sent === undefined) return undefined;
-    const messages = only.book.messagesSince(only.sent);
-    if (messages) only.sent = only.book.revision;
+    const messages = only.mapLog.messagesSince(only.sent);
+    if (messages) only.sent = only.mapLog.revision;
     return messages;
   }
 
   #own(): readonly NetworkMapMessage[] {
     const complete = this.#isFirst;
     // The node removes every network that is not in the first message, so that message must be complete.
-    if (complete && !this.#subscriptions.every(({ book }) => book.isWhole)) return NOTHING;
+    if (complete && !this.#subscriptions.every(({ mapLog }) => mapLog.isWhole)) return NOTHING;
     const news = this.#subscriptions.filter(isNew);
-    const updates = news.flatMap(({ book, sent }) => book.since(sent));
+    const updates = news.flatMap(({ mapLog, sent }) => mapLog.since(sent));
     for (const subscription of news) {
-      subscription.sent = subscription.book.revision;
-      this.#held.add(subscription.book.network.id);
+      subscription.sent = subscription.mapLog.revision;
+      this.#held.add(subscription.mapLog.network.id);
     }
     const removed = this.#forget();
     if (!complete && updates.length + removed.length === 0) return NOTHING;
@@ -122,7 +122,7 @@ export class MapReader {
 
   /** Forgets the networks that the node no longer uses. Returns their ids. */
   #forget(): readonly string[] {
-    const used = new Set(this.#subscriptions.map(({ book }) => book.network.id));
+    const used = new Set(this.#subscriptions.map(({ mapLog }) => mapLog.network.id));
     const gone = [...this.#held].filter((id) => !used.has(id));
     for (const id of gone) this.#held.delete(id);
     this.#hasDropped = false;
@@ -131,8 +131,8 @@ export class MapReader {
 }
 
 /** Whether the map has changes that the node was not sent. */
-function isNew({ book, sent }: Subscription): boolean {
-  return book.isWhole && sent !== book.revision;
+function isNew({ mapLog, sent }: Subscription): boolean {
+  return mapLog.isWhole && sent !== mapLog.revision;
 }
 
 const PARTS = new WeakMap<OverlayUpdate, NetworkMapMessage>();

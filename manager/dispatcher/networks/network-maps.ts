@@ -18,11 +18,11 @@ import type {
 import type { WithStore } from "../../store/controller.ts";
 import { attach, detach } from "../attachments.ts";
 import type { Sessions } from "../sessions.ts";
-import { Follower } from "./follower.ts";
-import { Frontier } from "./frontier.ts";
+import { MapStream } from "./map-stream.ts";
+import { RevisionTracker } from "./revision-tracker.ts";
 import { MapReader } from "./map-reader.ts";
-import type { OverlayBook } from "./overlay-book.ts";
-import { OverlayBooks, type News } from "./overlay-books.ts";
+import type { OverlayMapLog } from "./overlay-map-log.ts";
+import { OverlayMapLogs, type News } from "./overlay-map-logs.ts";
 import { deadline } from "../../../lib/deadline.ts";
 
 /** How long the start of a task waits until the other nodes know about it, milliseconds. */
@@ -48,11 +48,11 @@ export interface NetworkMapsModules extends WithStore<"clock" | "random"> {
  */
 export class NetworkMaps implements NetworkMapsApi {
   readonly #modules: NetworkMapsModules;
-  readonly #followers = new Map<string, Follower>();
+  readonly #streams = new Map<string, MapStream>();
   readonly #wakeup = new AutoResetEvent();
   /** Notified when the maps have caught up with the store. */
   readonly #caughtUp = new Condition();
-  #books: OverlayBooks | undefined;
+  #mapLogs: OverlayMapLogs | undefined;
 
   constructor(modules: NetworkMapsModules) {
     this.#modules = modules;
@@ -61,28 +61,28 @@ export class NetworkMaps implements NetworkMapsApi {
   /** Keeps the maps up to date and signals the nodes until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { store } = this.#modules;
-    const books = new OverlayBooks(store.view);
-    this.#books = books;
+    const mapLogs = new OverlayMapLogs(store.view);
+    this.#mapLogs = mapLogs;
     const unsubscribe = store.onCommit(({ events }) => {
-      for (const event of events) books.mark(event);
-      if (books.isMarked) this.#wakeup.set();
+      for (const event of events) mapLogs.mark(event);
+      if (mapLogs.isMarked) this.#wakeup.set();
     });
     const release = onAbort(signal, () => this.#wakeup.set());
     try {
       for (;;) {
         await this.#wakeup.wait();
         if (signal.aborted) return;
-        await this.#publish(books, signal);
+        await this.#publish(mapLogs, signal);
       }
     } catch (error) {
       if (signal.aborted) return;
-      // This loop is restarted with new books. The nodes open new streams, which read those.
-      for (const follower of this.#followers.values()) follower.end();
+      // This loop is restarted with new map logs. The nodes open new streams, which read those.
+      for (const stream of this.#streams.values()) stream.end();
       throw error;
     } finally {
       release();
       unsubscribe();
-      this.#books = undefined;
+      this.#mapLogs = undefined;
       this.#caughtUp.notifyAll();
     }
   }
@@ -104,16 +104,16 @@ export class NetworkMaps implements NetworkMapsApi {
     const late = new SwarmError("deadline", "the network maps are not up to date yet");
     using link = deadline(clock, SETTLE_MAX_MS, signal, late);
 
-    const books = this.#concernedBy(taskId, nodeId);
+    const mapLogs = this.#concernedBy(taskId, nodeId);
     if (this.#require().isMarked) await this.#caughtUp.wait(link.signal);
-    const revisions = books.map(
-      (book) => [book, book.changeOfTask(taskId) || book.revision] as const,
+    const revisions = mapLogs.map(
+      (mapLog) => [mapLog, mapLog.changeOfTask(taskId) || mapLog.revision] as const,
     );
     await Promise.all(
-      revisions.map(([book, revision]) => book.frontier.reached(revision, link.signal)),
+      revisions.map(([mapLog, revision]) => mapLog.tracker.reached(revision, link.signal)),
     );
     signal.throwIfAborted();
-    const behind = revisions.flatMap(([book, revision]) => book.frontier.giveUp(revision));
+    const behind = revisions.flatMap(([mapLog, revision]) => mapLog.tracker.giveUp(revision));
     return { behind: [...new Set(behind)] };
   }
 
@@ -129,67 +129,70 @@ export class NetworkMaps implements NetworkMapsApi {
   async #open(
     requests: AsyncIterator<FollowNetworksRequest>,
     { caller: { nodeId }, signal }: Call,
-  ): Promise<Follower> {
+  ): Promise<MapStream> {
     const { sessions, clock } = this.#modules;
     const first = await abortable(requests.next(), signal);
     const session = sessions.require(nodeId, first.value?.sessionId ?? "");
     const reader = new MapReader(nodeId, this.#require().nextNumber);
-    const findBooks = (): readonly OverlayBook[] => this.#usedBy(nodeId);
+    const findMapLogs = (): readonly OverlayMapLog[] => this.#usedBy(nodeId);
     const onEnd = (): void => {
       release();
-      if (this.#followers.get(nodeId) === follower) this.#followers.delete(nodeId);
+      if (this.#streams.get(nodeId) === stream) this.#streams.delete(nodeId);
     };
-    const follower: Follower = new Follower({ reader, findBooks, clock, onEnd });
-    this.#followers.get(nodeId)?.end();
-    this.#followers.set(nodeId, follower);
-    const release = onAbort(signal, () => follower.end());
+    const stream: MapStream = new MapStream({ reader, findMapLogs, clock, onEnd });
+    this.#streams.get(nodeId)?.end();
+    this.#streams.set(nodeId, stream);
+    const release = onAbort(signal, () => stream.end());
     // Tied to the session, not to the stream: a node that is still connected opens another stream.
     onAbort(session.signal, () => {
       reader.leave();
-      follower.fail(session.signal.reason);
+      stream.fail(session.signal.reason);
     });
-    void listen(requests, follower);
-    return follower;
+    void listen(requests, stream);
+    return stream;
   }
 
-  async #publish(books: OverlayBooks, signal: AbortSignal): Promise<void> {
+  async #publish(mapLogs: OverlayMapLogs, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
-    const concerned = new Set<Follower | Frontier>();
-    while (books.isMarked) {
-      this.#addConcerned(concerned, books.catchUp(store.view, SLICE_THINGS));
-      if (books.isMarked) await clock.turn();
+    const concerned = new Set<MapStream | RevisionTracker>();
+    while (mapLogs.isMarked) {
+      this.#addConcerned(concerned, mapLogs.catchUp(store.view, SLICE_THINGS));
+      if (mapLogs.isMarked) await clock.turn();
     }
     this.#caughtUp.notifyAll();
     let told = 0;
     for (const one of concerned)
-      for (const follower of one instanceof Frontier ? one.listeners : [one]) {
-        follower.wake();
+      for (const stream of one instanceof RevisionTracker ? one.listeners : [one]) {
+        stream.wake();
         if (++told % SLICE_NODES === 0) await clock.turn();
       }
-    const gatherMs = Math.floor(Math.min(told, this.#followers.size) * GATHER_MS_PER_NODE);
+    const gatherMs = Math.floor(Math.min(told, this.#streams.size) * GATHER_MS_PER_NODE);
     if (gatherMs > 0) await sleep(clock, gatherMs, signal);
   }
 
-  /** A frontier stands for all nodes that follow its map. */
-  #addConcerned(concerned: Set<Follower | Frontier>, { changed, nodes, isForAll }: News): void {
-    for (const nodeId of isForAll ? this.#followers.keys() : nodes) {
-      const follower = this.#followers.get(nodeId);
-      if (!follower) continue;
-      follower.forgetBooks();
-      concerned.add(follower);
+  /** A tracker stands for all nodes that follow its map. */
+  #addConcerned(
+    concerned: Set<MapStream | RevisionTracker>,
+    { changed, nodes, isForAll }: News,
+  ): void {
+    for (const nodeId of isForAll ? this.#streams.keys() : nodes) {
+      const stream = this.#streams.get(nodeId);
+      if (!stream) continue;
+      stream.forgetMapLogs();
+      concerned.add(stream);
     }
-    for (const { frontier } of changed) concerned.add(frontier);
+    for (const { tracker } of changed) concerned.add(tracker);
   }
 
   /** The maps that a node follows. */
-  #usedBy(nodeId: string): readonly OverlayBook[] {
+  #usedBy(nodeId: string): readonly OverlayMapLog[] {
     const { view } = this.#modules.store;
     const node = view.node.get(nodeId);
     return node ? this.#find(this.#require().usedBy(node)) : [];
   }
 
   /** The maps that contain a task of the node. If the task is gone, all maps that the node follows. */
-  #concernedBy(taskId: string, nodeId: string): readonly OverlayBook[] {
+  #concernedBy(taskId: string, nodeId: string): readonly OverlayMapLog[] {
     const task = this.#modules.store.view.task.get(taskId);
     if (!task) return this.#usedBy(nodeId);
     if (task.nodeId !== nodeId)
@@ -197,17 +200,17 @@ export class NetworkMaps implements NetworkMapsApi {
     return this.#find(task.networks.map(({ networkId }) => networkId));
   }
 
-  #find(networkIds: readonly string[]): readonly OverlayBook[] {
-    const books = this.#require();
+  #find(networkIds: readonly string[]): readonly OverlayMapLog[] {
+    const mapLogs = this.#require();
     const { view } = this.#modules.store;
-    const found = networkIds.flatMap((id) => books.book(id, view) ?? []);
+    const found = networkIds.flatMap((id) => mapLogs.mapLog(id, view) ?? []);
     // A map that was just created is still empty.
     if (found.some(({ isWhole }) => !isWhole)) this.#wakeup.set();
     return found;
   }
 
-  #require(): OverlayBooks {
-    if (this.#books) return this.#books;
+  #require(): OverlayMapLogs {
+    if (this.#mapLogs) return this.#mapLogs;
     throw new SwarmError("not-leader", "this manager is not the leader");
   }
 }
@@ -242,16 +245,16 @@ class Opened<T> implements AsyncIterableIterator<T> {
 /** Reads the node's acknowledgements until its stream ends. */
 async function listen(
   requests: AsyncIterator<FollowNetworksRequest>,
-  follower: Follower,
+  stream: MapStream,
 ): Promise<void> {
   try {
     for (;;) {
       const { done, value } = await requests.next();
       if (done) break;
-      follower.acknowledge(value.acknowledged);
+      stream.acknowledge(value.acknowledged);
     }
   } catch {
-    // The signal of the call reports the error to the follower.
+    // The signal of the call reports the error to the stream.
   }
-  follower.end();
+  stream.end();
 }

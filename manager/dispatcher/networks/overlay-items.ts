@@ -160,11 +160,11 @@ export function mayServeEarly(task: Task): boolean {
 }
 
 /** Whether the node may be lost or shutting down. A restart of swarmd does not count: its tasks keep serving. */
-export function isDoubtful({ status, description }: Node): boolean {
+export function isSuspect({ status, description }: Node): boolean {
   return status?.state === NodeState.DISCONNECTED && description?.departure !== Departure.RESTART;
 }
 
-/** Whether a service, by its id, has a task that serves on a node that is not in doubt. */
+/** Whether a service, by its id, has a task that serves on a node that is not suspect. */
 export type ServesElsewhere = (serviceId: string) => boolean;
 
 /** Creates that predicate for one state of the store, with cached results. */
@@ -173,7 +173,7 @@ export function servesElsewhere(view: StoreView): ServesElsewhere {
   const find = (serviceId: string): boolean => {
     for (const task of view.task.by("service", serviceId)) {
       const node = view.node.get(task.nodeId);
-      if (node && isServing(task) && !isLost(node) && !isDoubtful(node)) return true;
+      if (node && isServing(task) && !isLost(node) && !isSuspect(node)) return true;
     }
     return false;
   };
@@ -184,14 +184,14 @@ export function servesElsewhere(view: StoreView): ServesElsewhere {
   };
 }
 
-/** Whether new traffic may go to the task's node. A node in doubt gets some only if no other one can serve. */
+/** Whether new traffic may go to the task's node. A suspect node gets some only if no other one can serve. */
 function isReached(
   { serviceId }: Task,
   node: Node | undefined,
   elsewhere: ServesElsewhere,
 ): boolean {
   if (!node) return true;
-  if (isDoubtful(node)) return serviceId === "" || !elsewhere(serviceId);
+  if (isSuspect(node)) return serviceId === "" || !elsewhere(serviceId);
   return !isLost(node);
 }
 

@@ -1,5 +1,5 @@
 /** When to replace a task that was interrupted by its node. */
-import { BRAKE_STEP_MS } from "../../../contract/brake.ts";
+import { EVICTION_INTERVAL_MS } from "../../../contract/eviction-rate-limit.ts";
 import { hasEngineFailed } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { isAbandoned } from "../../../model/stop-rule.ts";
@@ -26,6 +26,6 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
     gracesOf(ctx.cluster),
   );
   const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);
-  // Other nodes may recover, which releases the brake.
-  return Math.min(waitMs === Infinity ? waitMs : after(waitMs), ctx.now + BRAKE_STEP_MS);
+  // Other nodes may recover, which lifts the eviction rate limit.
+  return Math.min(waitMs === Infinity ? waitMs : after(waitMs), ctx.now + EVICTION_INTERVAL_MS);
 }

@@ -4,8 +4,8 @@ import type { Clock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { connectAllMs } from "../../../manager/dispatcher/admission.ts";
-import { BRAKE_HOLD_MS, BRAKE_STEP_MS } from "../../../contract/brake.ts";
-import { BRAKE_LINGER_MS } from "../../../manager/dispatcher/brake.ts";
+import { EVICTION_DELAY_MS, EVICTION_INTERVAL_MS } from "../../../contract/eviction-rate-limit.ts";
+import { RATE_LIMIT_LINGER_MS } from "../../../manager/dispatcher/eviction-rate-limit.ts";
 import { NodeHealth } from "../../../manager/dispatcher/node-health.ts";
 import {
   CHANGES_PER_TRANSACTION_MAX,
@@ -198,7 +198,7 @@ describe("node health across leaders", () => {
     await cluster.clock.advance(5_000);
     cluster.thread.stall(40_000);
     await cluster.clock.advance(40_000);
-    // Too few for the brake, and they return too slowly to count as a crowd.
+    // Too few for the eviction rate limit, and they return too slowly to count as a crowd.
     const gone = many.slice(0, 1_000);
     for (const id of gone) health.disconnected(id);
     cluster.commits = 0;
@@ -585,7 +585,7 @@ describe("node health under one leader", () => {
     assert.equal(counted("n0"), 300_000);
   });
 
-  it("does not brake for a third of the nodes, or for announced departures", async () => {
+  it("does not limit evictions for a third of the nodes, or for announced departures", async () => {
     for (const id of ids.slice(0, 4)) health.disconnected(id);
     for (const id of ids.slice(4, 8)) await depart(id, Departure.SHUTDOWN);
     await pass(3_200);
@@ -609,7 +609,7 @@ describe("node health under one leader", () => {
     assert.deepEqual([state("n0"), state("n1")], [NodeState.DOWN, NodeState.READY]);
   });
 
-  it("gives joining nodes a minute to connect, and does not brake for them", async () => {
+  it("gives joining nodes a minute to connect, and does not limit evictions for them", async () => {
     await cluster.store.update((tx) => {
       for (const id of ids)
         tx.create("node", aNode(`new-${id}`, { description: null, status: null }));
@@ -723,25 +723,29 @@ describe("node health under one leader", () => {
       }
       health.disconnected("n0");
       await pass(3_200);
-      assert.equal(cluster.status("n0")?.state, NodeState.DOWN, "the brake is released");
+      assert.equal(
+        cluster.status("n0")?.state,
+        NodeState.DOWN,
+        "the eviction rate limit is lifted",
+      );
     });
 
     it("marks one node down every 10 s after a minute", async () => {
-      await pass(BRAKE_HOLD_MS - 2_500);
+      await pass(EVICTION_DELAY_MS - 2_500);
       assert.equal(held(), 6);
       await pass(1_000);
       assert.equal(held(), 5);
-      await pass(BRAKE_STEP_MS);
+      await pass(EVICTION_INTERVAL_MS);
       assert.equal(held(), 4);
-      await pass(BRAKE_STEP_MS + BRAKE_LINGER_MS);
+      await pass(EVICTION_INTERVAL_MS + RATE_LIMIT_LINGER_MS);
       assert.deepEqual(cluster.states(), { DOWN: 6, READY: 6 });
     });
 
-    it("marks all held nodes down when an operator releases the brake", async () => {
-      assert.deepEqual(health.releaseBrake(), ids.slice(0, 6));
+    it("marks all held nodes down when an operator lifts the eviction rate limit", async () => {
+      assert.deepEqual(health.liftRateLimit(), ids.slice(0, 6));
       await pass(200);
       assert.deepEqual(cluster.states(), { DOWN: 6, READY: 6 });
-      assert.deepEqual(health.releaseBrake(), []);
+      assert.deepEqual(health.liftRateLimit(), []);
     });
 
     it("ends all grace periods of an evicted node", async () => {

@@ -670,7 +670,7 @@ describe("the check of conditions", () => {
     assert.equal(text, "on node host-w1, a disk is full (/my data): 0B free; it gets no new tasks");
   });
 
-  it("prefers this node's own conditions to the managers' copy, and reports the brake", () => {
+  it("prefers this node's own conditions to the managers' copy, and reports the eviction rate limit", () => {
     const codes = (facts: Partial<Facts>) =>
       diagnose({ ...WELL, ...facts }).Findings.map(({ Code }) => Code);
     assert.deepEqual(codes({ host: { ...WELL.host!, Conditions: [down] } }), ["engine-down"]);

@@ -145,7 +145,7 @@ describe("tasks of unhealthy nodes", () => {
     assert.deepEqual(places(), ["node2"]);
   });
 
-  it("are not replaced while the brake is engaged because many engines fail together", async () => {
+  it("are not replaced while the eviction rate limit is engaged because many engines fail together", async () => {
     await open(4, {}, 4);
     for (const node of ["node1", "node2", "node3"]) await report(node, "engine-down");
     await interrupt(

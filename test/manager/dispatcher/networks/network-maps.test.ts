@@ -6,7 +6,7 @@ import {
   NetworkMaps,
   SETTLE_MAX_MS,
 } from "../../../../manager/dispatcher/networks/network-maps.ts";
-import { CHANGES_PER_UPDATE_MAX } from "../../../../manager/dispatcher/networks/overlay-book.ts";
+import { CHANGES_PER_UPDATE_MAX } from "../../../../manager/dispatcher/networks/overlay-map-log.ts";
 import { Sessions, type Session } from "../../../../manager/dispatcher/sessions.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import type { Call } from "../../../../proto/call.ts";

@@ -12,10 +12,10 @@ import {
 } from "../../../proto/generated.ts";
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import { hasLostUnderlay, swarmEncryption, underlayOf } from "../../../model/overlay.ts";
-import { OverlayBook } from "./overlay-book.ts";
+import { OverlayMapLog } from "./overlay-map-log.ts";
 import {
   isBesideMesh,
-  isDoubtful,
+  isSuspect,
   isPublished,
   isServing,
   mayServeEarly,
@@ -26,7 +26,7 @@ import {
 type Event<K extends StoreEvent["kind"]> = Extract<StoreEvent, { readonly kind: K }>;
 
 export interface News {
-  readonly changed: readonly OverlayBook[];
+  readonly changed: readonly OverlayMapLog[];
   /** Ids of nodes that may use other overlays than before. */
   readonly nodes: ReadonlySet<string>;
   /** Whether any node may use other overlays than before. */
@@ -46,11 +46,11 @@ function canFollow({ status, description }: Node): boolean {
 }
 
 /**
- * The maps of all overlays that nodes have asked for, and which node uses which. Pure: {@link OverlayBooks.mark}
- * records what an event may have changed, and {@link OverlayBooks.catchUp} updates it from the store.
+ * The maps of all overlays that nodes have asked for, and which node uses which. Pure: {@link OverlayMapLogs.mark}
+ * records what an event may have changed, and {@link OverlayMapLogs.catchUp} updates it from the store.
  */
-export class OverlayBooks {
-  readonly #books = new Map<string, OverlayBook>();
+export class OverlayMapLogs {
+  readonly #mapLogs = new Map<string, OverlayMapLog>();
   /** Services with ports in ingress mode, which every node answers. */
   readonly #published = new Set<string>();
   /** Givers with ports that still lead to them. */
@@ -60,9 +60,9 @@ export class OverlayBooks {
   /** Nodes whose state changed, which affects all of their tasks. */
   readonly #turned = new Set<string>();
   /** Nodes whose tasks get traffic only while no others can serve. */
-  readonly #doubtful = new Set<string>();
+  readonly #suspectNodes = new Set<string>();
   /** Services whose need for those tasks may have changed. */
-  readonly #doubted = new Set<string>();
+  readonly #servicesToRecheck = new Set<string>();
   /** Numbers the messages to the nodes. Several nodes may be sent the same message. */
   readonly nextNumber: () => number = () => ++this.#messages;
   #messages = 0;
@@ -73,7 +73,7 @@ export class OverlayBooks {
     for (const service of view.service.all())
       if (isPublished(service)) this.#published.add(service.id);
     for (const one of view.handover.all()) if (openPorts(one).length > 0) this.#giving.add(one.id);
-    for (const node of view.node.all()) if (isDoubtful(node)) this.#doubtful.add(node.id);
+    for (const node of view.node.all()) if (isSuspect(node)) this.#suspectNodes.add(node.id);
     this.#findIngress(view);
   }
 
@@ -81,7 +81,7 @@ export class OverlayBooks {
   get isMarked(): boolean {
     if (this.#isForAll || this.#nodes.size + this.#networks.size + this.#turned.size > 0)
       return true;
-    for (const book of this.#books.values()) if (book.isMarked) return true;
+    for (const mapLog of this.#mapLogs.values()) if (mapLog.isMarked) return true;
     return false;
   }
 
@@ -103,7 +103,7 @@ export class OverlayBooks {
           event.object.vxlanUdpPort !== event.old?.vxlanUdpPort ||
           swarmEncryption(event.object) !== swarmEncryption(event.old)
         )
-          for (const id of this.#books.keys()) this.#networks.add(id);
+          for (const id of this.#mapLogs.keys()) this.#networks.add(id);
         return;
       default:
         return;
@@ -112,15 +112,15 @@ export class OverlayBooks {
 
   /** Updates at most `max` of the marked items, and returns what that changed. */
   catchUp(view: StoreView, max: number): News {
-    const changed: OverlayBook[] = [];
+    const changed: OverlayMapLog[] = [];
     if (this.#networks.size > 0) this.#renew(view);
     this.#markTurned(view);
     let left = max;
-    for (const book of this.#books.values()) {
-      if (!book.isMarked) continue;
-      const { revision, isWhole } = book;
-      left -= book.catchUp(view, left);
-      if (book.revision !== revision || book.isWhole !== isWhole) changed.push(book);
+    for (const mapLog of this.#mapLogs.values()) {
+      if (!mapLog.isMarked) continue;
+      const { revision, isWhole } = mapLog;
+      left -= mapLog.catchUp(view, left);
+      if (mapLog.revision !== revision || mapLog.isWhole !== isWhole) changed.push(mapLog);
       if (left <= 0) break;
     }
     const news = { changed, nodes: new Set(this.#nodes), isForAll: this.#isForAll };
@@ -140,52 +140,54 @@ export class OverlayBooks {
   }
 
   /** The map of a network, created on first use; undefined when the network does not exist. */
-  book(networkId: string, view: StoreView): OverlayBook | undefined {
-    const known = this.#books.get(networkId);
+  mapLog(networkId: string, view: StoreView): OverlayMapLog | undefined {
+    const known = this.#mapLogs.get(networkId);
     if (known) return known;
     const network = networkItem(networkId, view);
     if (!network) return undefined;
-    const book = new OverlayBook(network, this.nextNumber);
-    this.#books.set(networkId, book);
+    const mapLog = new OverlayMapLog(network, this.nextNumber);
+    this.#mapLogs.set(networkId, mapLog);
     for (const node of view.node.all()) {
       const isOn = network.ingress || node.attachments.some((a) => a.networkId === networkId);
       if (!isOn) continue;
-      book.mark("node", node.id);
+      mapLog.mark("node", node.id);
       // Includes nodes that have not connected to a new leader yet: they are about to.
-      if (canFollow(node)) book.frontier.expect(node.id);
+      if (canFollow(node)) mapLog.tracker.expect(node.id);
     }
     for (const service of view.service.all())
       if (networksOf(service).includes(networkId) || (network.ingress && isPublished(service)))
-        book.mark("service", service.id);
-    for (const { id } of view.handover.all()) book.mark("service", id);
-    for (const task of view.task.by("network", networkId)) book.mark("task", task.id);
-    return book;
+        mapLog.mark("service", service.id);
+    for (const { id } of view.handover.all()) mapLog.mark("service", id);
+    for (const task of view.task.by("network", networkId)) mapLog.mark("task", task.id);
+    return mapLog;
   }
 
-  /** Marks the tasks of nodes whose state has changed, and those that may stand in for them: on doubtful nodes, or starting. */
+  /** Marks the tasks of nodes whose state has changed, and those that may stand in for them: on suspect nodes, or starting. */
   #markTurned(view: StoreView): void {
     for (const id of this.#turned)
       for (const task of view.task.by("node", id)) {
         this.#markOn(task.networks, "task", task.id);
-        if (task.networks.length > 0) this.#doubted.add(task.serviceId);
+        if (task.networks.length > 0) this.#servicesToRecheck.add(task.serviceId);
       }
     this.#turned.clear();
-    for (const id of this.#doubted) {
+    for (const id of this.#servicesToRecheck) {
       const isCompose = labelOf(view.service.get(id)?.spec, COMPOSE_LABEL) === "true";
-      for (const task of isCompose || this.#doubtful.size > 0 ? view.task.by("service", id) : [])
-        if (this.#doubtful.has(task.nodeId) || mayServeEarly(task))
+      for (const task of isCompose || this.#suspectNodes.size > 0
+        ? view.task.by("service", id)
+        : [])
+        if (this.#suspectNodes.has(task.nodeId) || mayServeEarly(task))
           this.#markOn(task.networks, "task", task.id);
     }
-    this.#doubted.clear();
+    this.#servicesToRecheck.clear();
   }
 
   #markTask({ object, old }: Event<"task">): void {
     if (object.networks.length > 0) this.#markOn(object.networks, "task", object.id);
     if (old && old.networks !== object.networks) this.#markOn(old.networks, "task", object.id);
     if (object.networks.length > 0 && old && isServing(old) !== isServing(object))
-      this.#doubted.add(object.serviceId);
+      this.#servicesToRecheck.add(object.serviceId);
     if (isBesideMesh(object) || (old && isBesideMesh(old)))
-      this.#books.get(this.#ingressId)?.mark("service", object.serviceId);
+      this.#mapLogs.get(this.#ingressId)?.mark("service", object.serviceId);
   }
 
   #markNode({ change, object, old }: Event<"node">): void {
@@ -201,20 +203,20 @@ export class OverlayBooks {
       );
     if (!isSame || isLost(old) !== isLost(object)) {
       for (const each of [attachments, old?.attachments ?? []]) this.#markOn(each, "node", id);
-      this.#books.get(this.#ingressId)?.mark("node", id);
+      this.#mapLogs.get(this.#ingressId)?.mark("node", id);
     }
-    // A node that is not ready leaves the frontiers below. If it has a stream all the same, it subscribes again.
+    // A node that is not ready leaves the trackers below. If it has a stream all the same, it subscribes again.
     if (!isSame || !canFollow(object)) this.#nodes.add(id);
     const kept = change !== ChangeKind.REMOVE && canFollow(object) ? this.usedBy(object) : [];
     for (const { networkId } of [...attachments, ...(old?.attachments ?? [])])
-      if (!kept.includes(networkId)) this.#books.get(networkId)?.frontier.leave(id);
-    if (kept.length === 0) this.#books.get(this.#ingressId)?.frontier.leave(id);
-    const wasDoubtful = this.#doubtful.delete(id);
-    if (change !== ChangeKind.REMOVE && isDoubtful(object)) this.#doubtful.add(id);
+      if (!kept.includes(networkId)) this.#mapLogs.get(networkId)?.tracker.leave(id);
+    if (kept.length === 0) this.#mapLogs.get(this.#ingressId)?.tracker.leave(id);
+    const wasSuspect = this.#suspectNodes.delete(id);
+    if (change !== ChangeKind.REMOVE && isSuspect(object)) this.#suspectNodes.add(id);
     const isTurned =
       change !== ChangeKind.UPDATE ||
       old?.status?.state !== object.status?.state ||
-      wasDoubtful !== this.#doubtful.has(id);
+      wasSuspect !== this.#suspectNodes.has(id);
     if (isTurned || old?.attachments !== attachments) this.#turned.add(id);
   }
 
@@ -222,21 +224,21 @@ export class OverlayBooks {
     const isGone = change === ChangeKind.REMOVE;
     for (const service of [object, old])
       for (const id of service ? networksOf(service) : [])
-        this.#books.get(id)?.mark("service", object.id);
+        this.#mapLogs.get(id)?.mark("service", object.id);
     const wasInUse = this.#published.size > 0;
     const wasPublished = this.#published.delete(object.id);
     const isNow = !isGone && isPublished(object);
     if (isNow) this.#published.add(object.id);
-    if (isNow || wasPublished) this.#books.get(this.#ingressId)?.mark("service", object.id);
+    if (isNow || wasPublished) this.#mapLogs.get(this.#ingressId)?.mark("service", object.id);
     if (wasInUse !== this.#published.size > 0) this.#isForAll = true;
   }
 
   /** The giver and the receivers are marked together, so that a port moves in one update. */
   #markHandover({ change, object, old }: Event<"handover">): void {
     const { id } = object;
-    const ingress = this.#books.get(this.#ingressId);
+    const ingress = this.#mapLogs.get(this.#ingressId);
     for (const one of [object, old])
-      this.#books.get(one?.virtualIp?.networkId ?? "")?.mark("service", id);
+      this.#mapLogs.get(one?.virtualIp?.networkId ?? "")?.mark("service", id);
     const wasGiving = this.#giving.delete(id);
     if (change !== ChangeKind.REMOVE && openPorts(object).length > 0) this.#giving.add(id);
     if (!wasGiving && !this.#giving.has(id)) return;
@@ -245,14 +247,14 @@ export class OverlayBooks {
   }
 
   #markOn(attachments: Task["networks"], kind: ItemKind, id: string): void {
-    for (const { networkId } of attachments) this.#books.get(networkId)?.mark(kind, id);
+    for (const { networkId } of attachments) this.#mapLogs.get(networkId)?.mark(kind, id);
   }
 
   /** Drops the maps of networks that were changed or removed. They are created again on next use. */
   #renew(view: StoreView): void {
     for (const id of this.#networks) {
       const now = networkItem(id, view);
-      if (!isDeepStrictEqual(now, this.#books.get(id)?.network)) this.#books.delete(id);
+      if (!isDeepStrictEqual(now, this.#mapLogs.get(id)?.network)) this.#mapLogs.delete(id);
     }
     this.#networks.clear();
     this.#findIngress(view);

@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { systemClock } from "../../../../lib/clock.ts";
 import { SeededRandom } from "../../../../lib/random.ts";
 import { MapReader } from "../../../../manager/dispatcher/networks/map-reader.ts";
-import type { OverlayBook } from "../../../../manager/dispatcher/networks/overlay-book.ts";
-import { OverlayBooks } from "../../../../manager/dispatcher/networks/overlay-books.ts";
+import type { OverlayMapLog } from "../../../../manager/dispatcher/networks/overlay-map-log.ts";
+import { OverlayMapLogs } from "../../../../manager/dispatcher/networks/overlay-map-logs.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import type { Transaction } from "../../../../manager/store/transaction.ts";
 import { make } from "../../../../proto/codec.ts";
@@ -31,13 +31,13 @@ const NETWORKS = ["ingress", "front", "back"] as const;
 /** A leader's maps of its own store, and a node that reads them. */
 class Stage {
   readonly store: Store;
-  readonly books: OverlayBooks;
+  readonly mapLogs: OverlayMapLogs;
 
   constructor() {
     this.store = new Store({ clock: systemClock, random: new SeededRandom("maps") });
     this.store.attach(new LocalRaft(this.store));
-    this.books = new OverlayBooks(this.store.view);
-    this.store.onCommit(({ events }) => events.forEach((event) => this.books.mark(event)));
+    this.mapLogs = new OverlayMapLogs(this.store.view);
+    this.store.onCommit(({ events }) => events.forEach((event) => this.mapLogs.mark(event)));
   }
 
   change(build: (tx: Transaction) => void): Promise<void> {
@@ -45,15 +45,15 @@ class Stage {
   }
 
   /** The maps that `nodeId` uses, up to date. */
-  used(nodeId: string, books = this.books): readonly OverlayBook[] {
+  used(nodeId: string, mapLogs = this.mapLogs): readonly OverlayMapLog[] {
     const { view } = this.store;
-    const find = (): readonly OverlayBook[] => {
+    const find = (): readonly OverlayMapLog[] => {
       const node = view.node.get(nodeId);
-      return node ? books.usedBy(node).flatMap((id) => books.book(id, view) ?? []) : [];
+      return node ? mapLogs.usedBy(node).flatMap((id) => mapLogs.mapLog(id, view) ?? []) : [];
     };
     find();
-    while (books.isMarked) {
-      books.catchUp(view, 3);
+    while (mapLogs.isMarked) {
+      mapLogs.catchUp(view, 3);
       find();
     }
     return find();
@@ -71,9 +71,9 @@ class Receiver {
     this.reader = new MapReader(nodeId, () => ++number);
   }
 
-  take(books: readonly OverlayBook[]): this {
+  take(mapLogs: readonly OverlayMapLog[]): this {
     const parts = new MapParts();
-    this.reader.subscribe(books);
+    this.reader.subscribe(mapLogs);
     for (const part of this.reader.next()) {
       this.messages.push(part);
       const message = parts.add(part);
@@ -349,7 +349,9 @@ describe("the leader's network maps", () => {
         }
         for (const [id, receiver] of receivers) {
           const anew = new Receiver(id).take(stage.used(id));
-          const afresh = new Receiver(id).take(stage.used(id, new OverlayBooks(stage.store.view)));
+          const afresh = new Receiver(id).take(
+            stage.used(id, new OverlayMapLogs(stage.store.view)),
+          );
           assert.deepEqual(receiver.take(stage.used(id)).content, anew.content);
           assert.deepEqual(afresh.content, anew.content);
         }

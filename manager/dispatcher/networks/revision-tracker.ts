@@ -9,7 +9,7 @@ export interface Listener {
   wake(): void;
 }
 
-/** A node's applied revision of a map. Only the {@link Frontier} changes it. */
+/** A node's applied revision of a map. Only the {@link RevisionTracker} changes it. */
 export interface Progress {
   revision: number;
   /** A late node did not keep up during an earlier wait. It is not waited for again until it has caught up. */
@@ -20,7 +20,7 @@ export interface Progress {
  * Tracks which revision of an overlay's map each node has applied, and resolves waits for it. The cost of a report
  * does not grow with the number of nodes, since most of them are at one of a few revisions.
  */
-export class Frontier {
+export class RevisionTracker {
   readonly #nodes = new Map<string, Progress>();
   readonly #listeners = new Map<string, Listener>();
   /** Number of nodes at each revision, without the late ones. */

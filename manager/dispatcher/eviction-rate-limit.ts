@@ -1,7 +1,11 @@
-import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../../contract/brake.ts";
+import {
+  EVICTION_DELAY_MS,
+  EVICTION_INTERVAL_MS,
+  isMassFailure,
+} from "../../contract/eviction-rate-limit.ts";
 
-/** How long the brake stays engaged when few nodes are still silent: they are probably about to return too. */
-export const BRAKE_LINGER_MS = 15_000;
+/** How long the eviction rate limit stays engaged when few nodes are still silent: they are probably about to return too. */
+export const RATE_LIMIT_LINGER_MS = 15_000;
 
 /** Nodes that are not down, and how many of them are silent. */
 export interface Census {
@@ -13,7 +17,7 @@ export interface Census {
  * Limits the rate of marking nodes down when many are silent at once. The network or the leader is then the likelier fault,
  * and replacing all their tasks would overload the other nodes. Pure; times are milliseconds.
  */
-export class Brake {
+export class EvictionRateLimit {
   /** Undefined while it is released. */
   #engaged: { manyAtMs: number; opensAtMs: number } | undefined;
 
@@ -21,20 +25,20 @@ export class Brake {
     return this.#engaged !== undefined;
   }
 
-  /** Releases the brake if the silence has been over for long enough. */
+  /** Lifts the eviction rate limit if the silence has been over for long enough. */
   observe(census: Census, nowMs: number): void {
     if (!this.#engaged) return;
-    if (isMany(census.silent, census.nodes)) this.#engaged.manyAtMs = nowMs;
-    else if (census.silent === 0 || nowMs - this.#engaged.manyAtMs >= BRAKE_LINGER_MS)
+    if (isMassFailure(census.silent, census.nodes)) this.#engaged.manyAtMs = nowMs;
+    else if (census.silent === 0 || nowMs - this.#engaged.manyAtMs >= RATE_LIMIT_LINGER_MS)
       this.release();
   }
 
   /** Whether one more node may be declared down now. */
   allows(census: Census, nowMs: number): boolean {
-    if (!this.#engaged && !isMany(census.silent, census.nodes)) return true;
-    this.#engaged ??= { manyAtMs: nowMs, opensAtMs: nowMs + BRAKE_HOLD_MS };
+    if (!this.#engaged && !isMassFailure(census.silent, census.nodes)) return true;
+    this.#engaged ??= { manyAtMs: nowMs, opensAtMs: nowMs + EVICTION_DELAY_MS };
     if (nowMs < this.#engaged.opensAtMs) return false;
-    this.#engaged.opensAtMs = nowMs + BRAKE_STEP_MS;
+    this.#engaged.opensAtMs = nowMs + EVICTION_INTERVAL_MS;
     return true;
   }
 

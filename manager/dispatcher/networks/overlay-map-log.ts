@@ -9,7 +9,7 @@ import type {
 } from "../../../proto/generated.ts";
 import { overlayKey } from "../../../model/overlay-key.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { Frontier } from "./frontier.ts";
+import { RevisionTracker } from "./revision-tracker.ts";
 import { itemOf, servesElsewhere, type ItemKind, type OverlayItem } from "./overlay-items.ts";
 
 /** Maximum number of changes in one update. More changes are split into several updates. */
@@ -37,10 +37,10 @@ interface Snapshot {
  * The leader's map of one overlay: its items and the most recent changes. An update is created once for all nodes
  * at the same revision, and its size depends only on what changed.
  */
-export class OverlayBook {
+export class OverlayMapLog {
   readonly network: OverlayNetwork;
   /** Which revision each node has applied. */
-  readonly frontier = new Frontier();
+  readonly tracker = new RevisionTracker();
   readonly #items = new Map<string, OverlayChange>();
   readonly #digest = new AssignmentDigest();
   /** Keys of items that may have changed. */

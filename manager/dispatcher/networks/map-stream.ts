@@ -1,15 +1,15 @@
 import type { Clock } from "../../../lib/clock.ts";
 import type { NetworkMapMessage } from "../../../proto/generated.ts";
 import type { MapReader } from "./map-reader.ts";
-import type { OverlayBook } from "./overlay-book.ts";
+import type { OverlayMapLog } from "./overlay-map-log.ts";
 
 /** After a message with more changes than this, other work gets a turn. */
 const LARGE_CHANGES = 100;
 
-export interface FollowerOptions {
+export interface MapStreamOptions {
   readonly reader: MapReader;
   /** Looks up the maps that the node follows. */
-  readonly findBooks: () => readonly OverlayBook[];
+  readonly findMapLogs: () => readonly OverlayMapLog[];
   readonly clock: Clock;
   /** Called when the node gets no more messages. */
   readonly onEnd: () => void;
@@ -24,8 +24,8 @@ const OVER: Result = { done: true, value: undefined };
  * The stream of messages to one node. It is an iterator and not a generator because a change wakes every node of its
  * overlay, and a generator allocates several times as much for each message.
  */
-export class Follower implements AsyncIterator<NetworkMapMessage, undefined> {
-  readonly #options: FollowerOptions;
+export class MapStream implements AsyncIterator<NetworkMapMessage, undefined> {
+  readonly #options: MapStreamOptions;
   readonly #reader: MapReader;
   /** Whether the maps that the node follows have to be looked up again. */
   #isStale = true;
@@ -44,7 +44,7 @@ export class Follower implements AsyncIterator<NetworkMapMessage, undefined> {
     this.wake();
   };
 
-  constructor(options: FollowerOptions) {
+  constructor(options: MapStreamOptions) {
     this.#options = options;
     this.#reader = options.reader;
   }
@@ -78,7 +78,7 @@ export class Follower implements AsyncIterator<NetworkMapMessage, undefined> {
   }
 
   /** The node may use other overlays than before. */
-  forgetBooks(): void {
+  forgetMapLogs(): void {
     this.#isStale = true;
   }
 
@@ -105,7 +105,7 @@ export class Follower implements AsyncIterator<NetworkMapMessage, undefined> {
     if (this.#failure) throw this.#failure.reason;
     const reader = this.#reader;
     if (this.#isStale && !reader.isWaiting) {
-      reader.subscribe(this.#options.findBooks(), this);
+      reader.subscribe(this.#options.findMapLogs(), this);
       this.#isStale = false;
     }
     if (this.#messages === NOTHING) this.#messages = reader.next();
