@@ -32,7 +32,7 @@ export interface ManagerReportModules extends OwnNode, WithFaults {
   readonly clock: Clock;
   readonly raft: Pick<RaftNode, "status" | "logEnd">;
   readonly store: Pick<Store, "view" | "version" | "digests">;
-  readonly streams: Pick<NodeStreams, "rollCall" | "missing">;
+  readonly streams: Pick<NodeStreams, "checkReachability" | "missing">;
   readonly isOutvoted: () => boolean;
 }
 
@@ -52,7 +52,7 @@ export class ManagerReport implements ManagersApi {
   ): Promise<ReportResponse> {
     const { clock, raft, store, streams, version } = this.#modules;
     if (absentNodeIds.length > 0)
-      return make("ReportResponse", await streams.rollCall(absentNodeIds, signal));
+      return make("ReportResponse", await streams.checkReachability(absentNodeIds, signal));
     const stateNow = (): Pick<ReportResponse, "nodeId" | "applied" | "digests"> => ({
       nodeId: this.#nodeId,
       applied: store.version,

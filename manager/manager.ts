@@ -42,7 +42,7 @@ import { forwardingControl, outvoted } from "./control/forward.ts";
 import type { Agreement } from "../model/state-comparison.ts";
 import { ControlServer, type ManagerApis } from "./control-server.ts";
 import type { NodeHealth } from "./dispatcher/node-health.ts";
-import { runRollCalls, type FollowerLink } from "./roll-calls.ts";
+import { runReachabilityChecks, type FollowerLink } from "./reachability-checks.ts";
 import { readMetric } from "./metric/read-metric.ts";
 import { systemWeb } from "./sites/web.ts";
 import { Leader, type LeaderModules, type LeaderOptions } from "./leader.ts";
@@ -297,7 +297,7 @@ export class Manager {
         close: () => link.close(),
       };
     };
-    scope.run((inner) => runRollCalls({ ...parts, health, connect }, inner));
+    scope.run((inner) => runReachabilityChecks({ ...parts, health, connect }, inner));
     await scope.join();
   }
 

@@ -9,7 +9,7 @@ import type { StoreView } from "./store/tables.ts";
 
 /** A node opens a missing connection after its next heartbeat. It gets this many. */
 const HEARTBEATS_TO_CONNECT = 3;
-/** The time to answer a roll call. The leader needs the result within the three seconds after which a node is down. */
+/** The time to answer a reachability check. The leader needs the result within the three seconds after which a node is down. */
 const ANSWER_MS = 500;
 
 /** The streams that nodes have to this manager. Each node keeps one to every manager, so they show who reaches it. */
@@ -35,7 +35,7 @@ export class NodeStreams {
   }
 
   /** Asks the nodes for an answer, because an open stream may belong to a machine that has lost power. */
-  async rollCall(
+  async checkReachability(
     nodeIds: readonly string[],
     signal: AbortSignal,
   ): Promise<Partial<ReportResponse>> {

@@ -5533,7 +5533,7 @@ export interface DiskReport {
 export interface ReportRequest {
   /** Leaves out what needs a probe of the disk or of a port. */
   readonly onlyState: boolean;
-  /** A roll call: the leader misses these nodes. The response then has only `heard_node_ids` and `node_count`. */
+  /** A reachability check: the leader misses these nodes. The response then has only `heard_node_ids` and `node_count`. */
   readonly absentNodeIds: readonly string[];
 }
 

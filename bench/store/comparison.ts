@@ -38,7 +38,7 @@ export async function comparison(
   const tls = new NodeTls(await (await createTestCa(CALLER.clusterId)).issue());
   const own = { version: "", disk: unused, beginAnew: unused, isOutvoted: () => false };
   const raft = { status: unused, logEnd: unused };
-  const streams = { rollCall: unused, missing: unused };
+  const streams = { checkReachability: unused, missing: unused };
   const report = new ManagerReport(CALLER.nodeId, { ...own, clock, raft, store, streams });
   const server = new Server();
   serve(server, ManagersService, report, { authorize: () => CALLER, onError: () => {} });

@@ -2,14 +2,14 @@ import { isSwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import { subnetsOfNetworks, subnetsOfNodes } from "../../model/used-subnets.ts";
 import type { Network } from "../../proto/generated.ts";
-import type { Ledger } from "./ledger.ts";
+import type { AddressCache } from "./address-cache.ts";
 import { missingSubnets, planNetwork, vxlanIdsOf } from "./plan-network.ts";
 
 /** Why a network of a new cluster has no subnet yet. Resolves itself. */
 const NO_NODE_DESCRIBED = "no node has reported yet which addresses it uses";
 
 export class SubnetAllocator {
-  readonly #ledger: Ledger;
+  readonly #cache: AddressCache;
   readonly #log: Logger;
   readonly #networks = new Set<string>();
   /** Overlays that lack a subnet, with the reason. Retried when networks or nodes change. */
@@ -17,8 +17,8 @@ export class SubnetAllocator {
   /** The VXLAN id assigned last. */
   #vxlanId = 0;
 
-  constructor(ledger: Ledger, log: Logger) {
-    this.#ledger = ledger;
+  constructor(cache: AddressCache, log: Logger) {
+    this.#cache = cache;
     this.#log = log;
   }
 
@@ -62,7 +62,7 @@ export class SubnetAllocator {
   /** Assigns a subnet to the network. Returns the reason if that is not possible. */
   async #giveSubnet(id: string, signal: AbortSignal): Promise<string | undefined> {
     try {
-      return await this.#ledger.update((tx) => {
+      return await this.#cache.update((tx) => {
         const { view } = tx;
         const network = view.network.get(id);
         if (!network || (network.ipam && missingSubnets(network).length === 0)) return undefined;
@@ -77,7 +77,7 @@ export class SubnetAllocator {
           cluster,
           older: others.filter(({ ipam }) => ipam),
           networks: subnetsOfNetworks(others),
-          left: this.#ledger.book.subnets,
+          left: this.#cache.pool.subnets,
           nodes: subnetsOfNodes(nodes),
           vxlanIds: new Set(others.flatMap(({ driverState }) => vxlanIdsOf(driverState))),
           lastVxlanId: this.#vxlanId,

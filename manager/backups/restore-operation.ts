@@ -47,7 +47,7 @@ interface Request extends Scope {
 const WITH_VOLUMES = make("RestoreOperation", { volumes: [make("RestoredVolume", { name: "x" })] });
 
 function canListVolumes({ store }: DataModules): boolean {
-  const keys = new Set(store.heldBack().keys());
+  const keys = new Set(store.unstorableFields().keys());
   return withoutFields("RestoreOperation", WITH_VOLUMES, keys, () => {}) === WITH_VOLUMES;
 }
 
@@ -76,7 +76,7 @@ function requestOf(work: RestoreDataWork, modules: DataModules): Request {
   mustOwnServices(modules, services);
   // Only the list of volumes lets another leader finish these.
   if (isUndo || !service || isRemoved(view, service))
-    mustBeStorable("RestoreOperation", WITH_VOLUMES, store.heldBack());
+    mustBeStorable("RestoreOperation", WITH_VOLUMES, store.unstorableFields());
   const which = make("RestoreOperation", {
     slot,
     place,

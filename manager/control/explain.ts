@@ -17,8 +17,8 @@ import { nameOf } from "../scheduler/filters/filter.ts";
 import { forecastService, type Forecast } from "../scheduler/forecast.ts";
 import { isActive, NodeInfo } from "../scheduler/node-info.ts";
 import type { NodeSet } from "../scheduler/node-set.ts";
-import { Pace } from "../scheduler/pace.ts";
-import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
+import { TimeSlicer } from "../scheduler/time-slicer.ts";
+import { judge, smallestChange, type NodeFit } from "../scheduler/node-fit.ts";
 import { planQuota } from "../store/quota.ts";
 import { refusalOfServices } from "../store/service-guards.ts";
 import { Transaction } from "../store/transaction.ts";
@@ -83,7 +83,7 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
   const task = store.view.task.resolve(request.ref);
   const nodes =
     request.node === "" ? [...store.view.node.all()] : [store.view.node.resolve(request.node)];
-  const pace = new Pace(clock);
+  const slicer = new TimeSlicer(clock);
   const verdicts: NodeFit[] = [];
   const facts = factsOf(store);
   // Only the availability of a volume depends on all nodes.
@@ -99,7 +99,7 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
     if (!picture) for (const other of store.view.task.by("node", node.id)) info.add(other);
     for (const other of replaced) info.remove(other);
     verdicts.push(judge(task, info));
-    if (pace.isOver(true)) await pace.pause();
+    if (slicer.isOver(true)) await slicer.pause();
     call.signal.throwIfAborted();
   }
   // A task of a global service can run only on its own node.

@@ -20,7 +20,7 @@ import { currentNodes } from "../scheduler/current-nodes.ts";
 import { forecastLoss, type Forecast, type ForecastOptions } from "../scheduler/forecast.ts";
 import { isActive } from "../scheduler/node-info.ts";
 import type { NodeSet } from "../scheduler/node-set.ts";
-import { Pace } from "../scheduler/pace.ts";
+import { TimeSlicer } from "../scheduler/time-slicer.ts";
 import { defaultStrategyOf } from "../scheduler/strategies/index.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import { slotKey } from "../store/schema.ts";
@@ -42,7 +42,7 @@ export function forecastOptions({ store, clock, random }: ControlModules): Forec
     defaultStrategy: defaultStrategyOf(store.view),
     nowMs: clock.monotonic(),
     random,
-    pace: new Pace(clock),
+    slicer: new TimeSlicer(clock),
   };
 }
 

@@ -9,7 +9,7 @@ import {
   type TaskMoveState,
 } from "../../proto/generated.ts";
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
-import { Pace } from "../scheduler/pace.ts";
+import { TimeSlicer } from "../scheduler/time-slicer.ts";
 import { isAtRest } from "../scheduler/rebalance/candidates.ts";
 import type { RebalanceMove } from "../scheduler/rebalance/choose-moves.ts";
 import { proposeMoves, writeMoves } from "../scheduler/rebalance/rebalance.ts";
@@ -93,10 +93,10 @@ function placeOf(view: StoreView, task: Task, toNodeId: string) {
 const listMoves: Rpc<"listMoves"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
   const moves: TaskMoveState[] = [];
-  const pace = new Pace(modules.clock);
+  const slicer = new TimeSlicer(modules.clock);
   for (const service of servicesOf(view, request.services)) {
     moves.push(...movesOf(modules.store.view, service));
-    if (pace.isOver(true)) await pace.pause();
+    if (slicer.isOver(true)) await slicer.pause();
   }
   return { moves };
 };

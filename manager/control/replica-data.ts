@@ -29,7 +29,7 @@ import {
 import { factsOf } from "../scheduler/cluster-facts.ts";
 import { FILTERS } from "../scheduler/filters/index.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
-import { judge, type Lack } from "../scheduler/verdict.ts";
+import { judge, type Lack } from "../scheduler/node-fit.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
 import { dataOf, tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";

@@ -7,7 +7,7 @@ import { upToDate } from "../../model/up-to-date.ts";
 import { NodeState, type Service, type Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../task-access/run-command.ts";
-import { closed, OPEN, unknown, type Judgement } from "./judgement.ts";
+import { closed, OPEN, unknown, type GateResult } from "./gate-result.ts";
 
 const COMMAND_LIMIT_MS = 30_000;
 
@@ -36,7 +36,7 @@ export async function judgeCommand(
   service: Service,
   modules: CommandGateModules,
   signal: AbortSignal,
-): Promise<Judgement> {
+): Promise<GateResult> {
   const task = newestCurrent(service, modules.store.view);
   if (!task) return unknown("no task with the new specification runs");
   const late = new SwarmError("deadline", `it took longer than ${COMMAND_LIMIT_MS / 1_000} s`);

@@ -12,7 +12,7 @@ import { Isolation, type IsolationModules } from "../store/isolation.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { judgeCommand, type CommandGateModules } from "./command-gate.ts";
-import { OPEN, type Judgement } from "./judgement.ts";
+import { OPEN, type GateResult } from "./gate-result.ts";
 import { judgeMetric } from "./metric-gate.ts";
 
 export const GATES_PAUSE_MS = 10_000;
@@ -107,8 +107,8 @@ class Gates implements Controller {
     const asked = store.view.service.get(id);
     const gatesSinceMs = asked ? questionOf(asked) : 0;
     if (!asked || gatesSinceMs === 0) return;
-    const judgement = await this.#judge(asked, signal);
-    const gateReport = make("GateReport", { gatesSinceMs, ...judgement });
+    const result = await this.#judge(asked, signal);
+    const gateReport = make("GateReport", { gatesSinceMs, ...result });
     await store.update((tx) => {
       const service = tx.view.service.get(id);
       if (!service || questionOf(service) !== gatesSinceMs) return;
@@ -122,7 +122,7 @@ class Gates implements Controller {
   }
 
   /** The first gate that is not open decides. */
-  async #judge(service: Service, signal: AbortSignal): Promise<Judgement> {
+  async #judge(service: Service, signal: AbortSignal): Promise<GateResult> {
     const { gateCommand = "", gateMetric = null } = service.spec?.release ?? {};
     const command = gateCommand === "" ? OPEN : await judgeCommand(service, this.#modules, signal);
     if (command.verdict !== GateReportVerdict.OPEN || !gateMetric) return command;

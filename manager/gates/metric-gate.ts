@@ -1,7 +1,7 @@
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { MetricGateComparison, type MetricGate } from "../../proto/generated.ts";
 import { askMetric, type MetricModules } from "../metric/ask-metric.ts";
-import { closed, OPEN, unknown, type Judgement } from "./judgement.ts";
+import { closed, OPEN, unknown, type GateResult } from "./gate-result.ts";
 
 const COMPARISONS: Readonly<
   Record<MetricGateComparison, readonly [string, (value: number, limit: number) => boolean]>
@@ -16,7 +16,7 @@ export async function judgeMetric(
   { url, comparison, limit }: MetricGate,
   modules: MetricModules,
   signal: AbortSignal,
-): Promise<Judgement> {
+): Promise<GateResult> {
   try {
     const value = await askMetric(url, modules, signal);
     const [sign, holds] = COMPARISONS[comparison];

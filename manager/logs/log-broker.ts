@@ -207,7 +207,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     const proxies = proxyId ? proxyNodes(view, proxyId, subscription.follow) : [];
     for (const nodeId of [...nodeIds, ...proxies]) this.#expect(subscription, nodeId);
     for (const taskId of unplaced) {
-      // A follower gets the task's lines once it is placed.
+      // A following reader gets the task's lines once it is placed.
       if (!subscription.follow) subscription.reportMissing(`task ${taskId} has not been scheduled`);
     }
     subscription.seal();
@@ -235,7 +235,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     for (const subscription of this.#subscriptions.values()) subscription.disconnected(nodeId);
   }
 
-  /** Followers also get the lines of tasks that are placed later. */
+  /** Following readers also get the lines of tasks that are placed later. */
   #onTaskEvent(event: StoreEvent): void {
     if (event.kind !== "task" || event.change === ChangeKind.REMOVE) return;
     const { object: task, old } = event;

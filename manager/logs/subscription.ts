@@ -160,7 +160,7 @@ export class Subscription {
     this.#endIfComplete();
   }
 
-  /** The connection to the node broke. A follower waits for it to come back. */
+  /** The connection to the node broke. A following reader waits for it to come back. */
   disconnected(nodeId: string): void {
     this.#interrupt(nodeId, `node ${this.nameOf(nodeId)} disconnected unexpectedly`);
   }
@@ -172,7 +172,7 @@ export class Subscription {
   }
 
   /**
-   * Records why lines are missing. A follower is warned at once, other readers at the end. If a follower does not
+   * Records why lines are missing. A following reader is warned at once, other readers at the end. If a following reader does not
    * keep up, the reason is dropped, and reported when it occurs again.
    */
   reportMissing(reason: string, nodeId = ""): void {
@@ -224,7 +224,7 @@ export class Subscription {
     }
   }
 
-  /** A follower waits without a limit. */
+  /** A following reader waits without a limit. */
   #resetTimer(nodeId: string, source: Source, failure: string): void {
     source.cancelTimer();
     if (this.follow) return;

@@ -2,7 +2,7 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Store } from "../store/store.ts";
 import { factsOf, type ClusterFacts } from "./cluster-facts.ts";
 import { NodeSet } from "./node-set.ts";
-import { Pace } from "./pace.ts";
+import { TimeSlicer } from "./time-slicer.ts";
 
 /** Builds a state of all nodes except those in `without`. The caller may change it. */
 export async function currentNodes(
@@ -12,10 +12,10 @@ export async function currentNodes(
   facts: ClusterFacts = factsOf(store),
 ): Promise<NodeSet> {
   const nodes = new NodeSet(facts);
-  const pace = new Pace(clock);
+  const slicer = new TimeSlicer(clock);
   for (const node of store.scan("node")) {
     if (!without.has(node.id)) nodes.putNode(node, store.view.task.by("node", node.id));
-    if (pace.isOver(true)) await pace.pause();
+    if (slicer.isOver(true)) await slicer.pause();
     signal.throwIfAborted();
   }
   return nodes;

@@ -14,7 +14,7 @@ import { schedulerOf, waitingForScheduler } from "./decision.ts";
 import { assign, GroupPass, type PlaceOptions } from "./group-pass.ts";
 import { groupKey, isActive, type NodeInfo } from "./node-info.ts";
 import type { NodeSet } from "./node-set.ts";
-import type { Pace } from "./pace.ts";
+import type { TimeSlicer } from "./time-slicer.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Preemptor } from "./preempt.ts";
 
@@ -54,7 +54,7 @@ export interface PlannedService {
 
 /** A forecast may place 200,000 tasks, so it yields to the event loop. */
 export interface ForecastOptions extends PlaceOptions {
-  readonly pace: Pace;
+  readonly slicer: TimeSlicer;
 }
 
 /** A spec version that no stored task has. */
@@ -103,12 +103,12 @@ async function placeAll(
   for (const task of tasks) {
     let placement = pass.place(task);
     if (!placement && waiting === 0 && mayPreempt) {
-      victims.push(...(await makeRoom(task, pass, nodes, options.pace)));
+      victims.push(...(await makeRoom(task, pass, nodes, options.slicer)));
       placement = pass.place(task);
     }
     if (!placement) waiting++;
     else placed.set(placement.nodeId, (placed.get(placement.nodeId) ?? 0) + 1);
-    if (options.pace.isOver(false)) await options.pace.pause();
+    if (options.slicer.isOver(false)) await options.slicer.pause();
   }
   return { placed, victims, waiting, explanation: waiting > 0 ? pass.explain().text : "" };
 }
@@ -118,12 +118,12 @@ async function makeRoom(
   task: Task,
   pass: GroupPass,
   nodes: NodeSet,
-  pace: Pace,
+  slicer: TimeSlicer,
 ): Promise<readonly Task[]> {
   const preemptor = new Preemptor(nodes);
   const search = preemptor.claim(task, pass);
   let step = search.next();
-  for (; !step.done; step = search.next()) if (pace.isOver(true)) await pace.pause();
+  for (; !step.done; step = search.next()) if (slicer.isOver(true)) await slicer.pause();
   preemptor.release();
   if (!step.value) return [];
   const { victims, info } = step.value;
@@ -162,7 +162,7 @@ export async function forecastService(
   const tasks: Task[] = [];
   for (const slot of free) {
     tasks.push(plannedTask(service, slot));
-    if (options.pace.isOver(false)) await options.pace.pause();
+    if (options.slicer.isOver(false)) await options.slicer.pause();
   }
   const forecast = await placeAll(tasks, nodes, options, !startFirst || old.length === 0);
   const isLate = startFirst && forecast.waiting > 0 && old.length > 0;
@@ -209,11 +209,11 @@ async function placeAtData(
   const free: number[] = [];
   const leaving: number[] = [];
   const victims: Task[] = [];
-  const { pace } = options;
+  const { slicer } = options;
   let waiting = 0;
   let explanation = "";
   for (const slot of slots) {
-    if (pace.isOver(false)) await pace.pause();
+    if (slicer.isOver(false)) await slicer.pause();
     const task = before.get(slot);
     const kept = task && service.keptData(task);
     const binding = service.bindingOf(slot);
@@ -229,7 +229,7 @@ async function placeAtData(
     const pipeline = new Pipeline(next);
     if (info && service.spec.priority > 0 && !pipeline.fits(info)) {
       const bound = { ...next, volumeNodeId };
-      victims.push(...(await makeRoom(bound, new GroupPass(bound, nodes, options), nodes, pace)));
+      victims.push(...(await makeRoom(bound, new GroupPass(bound, nodes, options), nodes, slicer)));
     }
     if (info && pipeline.fits(info)) {
       assign(next, info);

@@ -10,7 +10,7 @@ import { awaitedOn, factsOf } from "./cluster-facts.ts";
 import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
 import type { PlacementQueue } from "./external/placement-queue.ts";
 import type { PlaceOptions } from "./group-pass.ts";
-import { Pace } from "./pace.ts";
+import { TimeSlicer } from "./time-slicer.ts";
 import { Placer } from "./placer.ts";
 import { defaultStrategyOf } from "./strategies/index.ts";
 
@@ -92,12 +92,12 @@ class Scheduler implements Controller {
       if (writes.size >= TRANSACTIONS_IN_FLIGHT_MAX) await Promise.race(writes);
     };
     const batch = new DecisionBatch();
-    const pace = new Pace(clock);
+    const slicer = new TimeSlicer(clock);
     for (const decision of this.#round()) {
       const isFull = decision !== null && batch.add(decision);
       if (isFull) await flush();
-      else if (!pace.isOver(decision === null)) continue;
-      await pace.pause();
+      else if (!slicer.isOver(decision === null)) continue;
+      await slicer.pause();
       if (failures.length > 0 || signal.aborted) break;
     }
     if (!batch.isEmpty) await flush();

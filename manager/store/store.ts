@@ -25,7 +25,7 @@ import {
   Transaction,
   type Proposal,
 } from "./transaction.ts";
-import { heldBack, storablePart, type Unstorable } from "./unstorable.ts";
+import { unstorableFields, storablePart, type Unstorable } from "./unstorable.ts";
 import { endsService, keepsTrack, WIND_DOWN_MS, windsDown } from "./urgent.ts";
 
 /** Maximum number of times that `update` calls its callback when other transactions conflict. */
@@ -90,9 +90,9 @@ export class Store implements StateMachine {
   #proposer: Proposer | undefined;
   /** The end of the transaction that is being built in slices. */
   #building: Promise<void> | undefined;
-  /** The members of the Raft group for which `#heldBack` was computed. */
+  /** The members of the Raft group for which `#unstorable` was computed. */
   #members: RaftStatus["members"] | undefined;
-  #heldBack: Unstorable = new Map();
+  #unstorable: Unstorable = new Map();
   /** The end of {@link WIND_DOWN_MS}, monotonic. Every manager tracks it, because any may become leader next. */
   #windDownEnd = -Infinity;
 
@@ -221,8 +221,8 @@ export class Store implements StateMachine {
   }
 
   /** What is not written yet. An operation whose stored form needs such a field must not begin. */
-  heldBack(): Unstorable {
-    return this.#proposer ? this.#heldBackNow(this.#proposer.status()) : new Map();
+  unstorableFields(): Unstorable {
+    return this.#proposer ? this.#unstorableNow(this.#proposer.status()) : new Map();
   }
 
   close(): void {
@@ -316,7 +316,7 @@ export class Store implements StateMachine {
       team: teamOf(occasion),
     };
     const whole = toTransaction(proposal, tx.view);
-    const missing = this.#heldBackNow(status);
+    const missing = this.#unstorableNow(status);
     const part = missing.size === 0 ? whole : storablePart(whole, missing, tx.view, isAsked);
     if (part.changes.length === 0) return undefined;
     const sequence = ++this.#sequence;
@@ -360,12 +360,12 @@ export class Store implements StateMachine {
    * managers. Controllers' changes are written without such fields, so each of them has a meaning when it is
    * missing. Users' requests with them are refused.
    */
-  #heldBackNow(status: RaftStatus): Unstorable {
+  #unstorableNow(status: RaftStatus): Unstorable {
     if (status.members !== this.#members) {
-      this.#heldBack = heldBack(status, this.view, this.baseline);
+      this.#unstorable = unstorableFields(status, this.view, this.baseline);
       this.#members = status.members;
     }
-    return this.#heldBack;
+    return this.#unstorable;
   }
 
   #applyEntry(entry: CommittedEntry): void {

@@ -48,7 +48,7 @@ export function unstorableBy(
  * What is not written yet because some member cannot store it. Fields already in use are still written: only a
  * manager that was downgraded does not know them.
  */
-export function heldBack(
+export function unstorableFields(
   status: RaftStatus,
   view: StoreView,
   baseline?: ReadonlySet<FieldKey>,

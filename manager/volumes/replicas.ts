@@ -11,7 +11,7 @@ import { factsOf } from "../scheduler/cluster-facts.ts";
 import type { Filter } from "../scheduler/filters/filter.ts";
 import { lockedCopyFilter, outdatedCopyFilter } from "../scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
-import { judge } from "../scheduler/verdict.ts";
+import { judge } from "../scheduler/node-fit.ts";
 import { decidedBy } from "../store/asker.ts";
 import { ruleContextOf, type StoredRuleContext } from "../store/rule-context.ts";
 import type { Store } from "../store/store.ts";

@@ -50,7 +50,7 @@ async function comparing(configs: readonly string[], signal: AbortSignal) {
       store: peer.store,
       raft: { status: () => peer.raft.status(), logEnd: () => assert.fail() },
       isOutvoted: () => false,
-      streams: { rollCall: () => assert.fail(), missing: () => assert.fail() },
+      streams: { checkReachability: () => assert.fail(), missing: () => assert.fail() },
     }).report({ onlyState: true, absentNodeIds: [] }, { signal });
     const at = { addr: "", raftAddr: "", isRaftOpen: true, isLearner: false, failure: "" };
     return { ...at, nodeId, told: { report, clockAheadMs: 0, clockErrorMs: 0 } };

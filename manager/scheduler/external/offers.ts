@@ -13,7 +13,7 @@ import type { WithStore } from "../../store/controller.ts";
 import type { StoreEvent } from "../../store/tables.ts";
 import { isPending, schedulerOf } from "../decision.ts";
 import { NodeInfo } from "../node-info.ts";
-import { Pace } from "../pace.ts";
+import { TimeSlicer } from "../time-slicer.ts";
 import { nodeOffer, pendingTask } from "./offer.ts";
 
 /** Maximum number of tasks and nodes in one message, well below the message limit of a connection. */
@@ -67,11 +67,11 @@ export class Offers {
 
   async #markAll(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
-    const pace = new Pace(clock);
+    const slicer = new TimeSlicer(clock);
     for (const { id } of store.view.node.all()) this.#dirtyNodes.add(id);
     for (const task of store.scan("task")) {
       if (schedulerOf(task) === this.#scheduler) this.#dirtyTasks.add(task.id);
-      if (pace.isOver(false)) await pace.pause();
+      if (slicer.isOver(false)) await slicer.pause();
       signal.throwIfAborted();
     }
   }
@@ -90,17 +90,17 @@ export class Offers {
 
   /** Everything marked as dirty, in messages of limited size. */
   async *#messages(signal: AbortSignal): AsyncIterable<OffersMessage> {
-    const pace = new Pace(this.#modules.clock);
+    const slicer = new TimeSlicer(this.#modules.clock);
     for (;;) {
       const message = new Draft();
       for (const id of take(this.#dirtyNodes, message)) {
         message.note("node", this.#node(id), id, this.#knownNodes);
-        if (pace.isOver(true)) await pace.pause();
+        if (slicer.isOver(true)) await slicer.pause();
         signal.throwIfAborted();
       }
       for (const id of take(this.#dirtyTasks, message)) {
         message.note("task", this.#task(id), id, this.#knownTasks);
-        if (pace.isOver(false)) await pace.pause();
+        if (slicer.isOver(false)) await slicer.pause();
       }
       const more = this.#dirtyNodes.size + this.#dirtyTasks.size > 0;
       if (this.#isFirst || message.size > 0) yield message.finish(this.#isFirst, more);

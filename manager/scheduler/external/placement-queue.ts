@@ -10,7 +10,7 @@ import type { Store } from "../../store/store.ts";
 import { isPending, schedulerOf, type Decision } from "../decision.ts";
 import type { NodeInfo } from "../node-info.ts";
 import type { Placer } from "../placer.ts";
-import { judge } from "../verdict.ts";
+import { judge } from "../node-fit.ts";
 
 const WAITING_MAX = 10_000;
 

@@ -6,7 +6,7 @@ import type { Service, Task } from "../../../proto/generated.ts";
 import type { Store } from "../../store/store.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { currentNodes } from "../current-nodes.ts";
-import { Pace } from "../pace.ts";
+import { TimeSlicer } from "../time-slicer.ts";
 import { defaultStrategyOf } from "../strategies/index.ts";
 import { movableTasks, isMovable } from "./candidates.ts";
 import { chooseMoves, type RebalanceMove, type MoveOptions } from "./choose-moves.ts";
@@ -29,17 +29,17 @@ export async function proposeMoves(
   const { store, clock } = modules;
   const nodes = await currentNodes(modules, new Set(), signal);
   const isCurrent = upToDate(() => store.view);
-  const pace = new Pace(clock);
+  const slicer = new TimeSlicer(clock);
   const movable: (readonly Task[])[] = [];
   for (const service of services) {
     movable.push(movableTasks(store.view, service, isCurrent));
-    if (pace.isOver(true)) await pace.pause();
+    if (slicer.isOver(true)) await slicer.pause();
   }
   const moves: RebalanceMove[] = [];
   const defaultStrategy = defaultStrategyOf(store.view);
   for (const move of chooseMoves(movable, nodes, { ...options, defaultStrategy })) {
     if (move) moves.push(move);
-    if (pace.isOver(true)) await pace.pause();
+    if (slicer.isOver(true)) await slicer.pause();
     signal.throwIfAborted();
   }
   return moves;

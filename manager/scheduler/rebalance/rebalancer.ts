@@ -5,7 +5,7 @@ import { DEFAULTS } from "../../../contract/defaults.ts";
 import { NodeState, type Node, type RebalanceConfig } from "../../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../../store/controller.ts";
 import type { StoreEvent } from "../../store/tables.ts";
-import { Pace } from "../pace.ts";
+import { TimeSlicer } from "../time-slicer.ts";
 import { proposeMoves, writeMoves } from "./rebalance.ts";
 
 /** How long a service is skipped after one of its moves was refused. */
@@ -123,7 +123,7 @@ class Rebalancer implements Controller {
   }
 
   async #history(intervalMs: number): Promise<History> {
-    const pace = new Pace(this.#modules.clock);
+    const slicer = new TimeSlicer(this.#modules.clock);
     const moved = new Set<string>();
     const resting = new Set<string>();
     for (const task of this.#modules.store.scan("task")) {
@@ -134,7 +134,7 @@ class Rebalancer implements Controller {
         moved.add(origin.movedTaskId);
       if (moveRefusal && this.#ageOf(moveRefusal.requestedAtMs) < REFUSAL_REST_MS)
         resting.add(task.serviceId);
-      if (pace.isOver(false)) await pace.pause();
+      if (slicer.isOver(false)) await slicer.pause();
     }
     return { used: moved.size, resting };
   }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { AddressBook } from "../../../manager/allocator/address-book.ts";
+import { AddressPool } from "../../../manager/allocator/address-pool.ts";
 import { RECLAIM_PERIOD_MS } from "../../../manager/allocator/allocator.ts";
 import { ATTACHMENT_IDLE_MS } from "../../../manager/allocator/node-attachments.ts";
 import { make } from "../../../proto/codec.ts";
@@ -310,16 +310,16 @@ describe("allocator: nodes", () => {
 describe("allocator: the reclaim check", () => {
   it("frees only what no stored object holds", async () => {
     await serve("web", ["back"]);
-    const book = AddressBook.of(harness.view);
-    for (const task of harness.view.task.all()) book.readTask(task);
-    assert.deepEqual(book.reclaim(harness.view), []);
-    const room = book.network("back")?.room ?? 0;
+    const pool = AddressPool.of(harness.view);
+    for (const task of harness.view.task.all()) pool.readTask(task);
+    assert.deepEqual(pool.reclaim(harness.view), []);
+    const room = pool.network("back")?.room ?? 0;
     const addresses = [{ networkId: "back", cidr: "10.0.1.77/24" }];
     const lost = { owner: "task/gone", kind: "task", nodeId: "", addresses } as const;
-    book.put(lost);
-    assert.equal(book.network("back")?.room, room - 1);
-    assert.deepEqual(book.reclaim(harness.view), [lost]);
-    assert.equal(book.network("back")?.room, room);
+    pool.put(lost);
+    assert.equal(pool.network("back")?.room, room - 1);
+    assert.deepEqual(pool.reclaim(harness.view), [lost]);
+    assert.equal(pool.network("back")?.room, room);
   });
 
   it("changes nothing in a consistent cluster", async () => {

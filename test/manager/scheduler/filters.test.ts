@@ -5,7 +5,7 @@ import { NO_FACTS, type ClusterFacts } from "../../../manager/scheduler/cluster-
 import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { Pipeline } from "../../../manager/scheduler/pipeline.ts";
 import { Placer } from "../../../manager/scheduler/placer.ts";
-import { judge } from "../../../manager/scheduler/verdict.ts";
+import { judge } from "../../../manager/scheduler/node-fit.ts";
 import { ownCapabilities } from "../../../model/capability.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {

@@ -4,7 +4,7 @@ import { isSwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { openControl } from "../../../manager/control/control.ts";
 import { Store } from "../../../manager/store/store.ts";
-import { heldBack } from "../../../manager/store/unstorable.ts";
+import { unstorableFields } from "../../../manager/store/unstorable.ts";
 import { BASELINE_FIELDS } from "../../../proto/baseline-fields.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, type TaskOrigin } from "../../../proto/generated.ts";
@@ -40,7 +40,7 @@ async function openGroup(storable: string, baseline: ReadonlySet<string> = new S
     });
   await says(storable);
   await leader.update((tx) => tx.create("task", aTask("t1", aService("s1"))));
-  const held = () => heldBack(raft.status(), leader.view, baseline);
+  const held = () => unstorableFields(raft.status(), leader.view, baseline);
   return { leader, follower, raft, says, held };
 }
 

@@ -5,8 +5,8 @@ const ADDRESS: readonly Mutant[] = [
     ["address-twice-at-once", "tasks allocated in one transaction get the same address"],
     [
       "allocator/allocator.ts",
-      "if (networks.length > 0) this.#ledger.draft(",
-      "if (networks.length < 0) this.#ledger.draft(",
+      "if (networks.length > 0) this.#cache.draft(",
+      "if (networks.length < 0) this.#cache.draft(",
     ],
   ),
   managerMutant(
@@ -20,7 +20,7 @@ const ADDRESS: readonly Mutant[] = [
   managerMutant(
     ["address-never-back", "the leader does not learn that a task gave its address back"],
     [
-      "allocator/address-book.ts",
+      "allocator/address-pool.ts",
       "if (!isKept) network?.release(",
       'if (!isKept && before.kind !== "task") network?.release(',
     ],
@@ -31,7 +31,7 @@ const ADDRESS: readonly Mutant[] = [
   ),
   managerMutant(
     ["address-forgotten", "a new leader does not know which addresses tasks have"],
-    ["allocator/address-book.ts", "    this.put(holdingOfTask(task));\n", ""],
+    ["allocator/address-pool.ts", "    this.put(holdingOfTask(task));\n", ""],
   ),
   managerMutant(
     ["address-virtual-stays", "a service whose names lead to its tasks has a virtual address"],

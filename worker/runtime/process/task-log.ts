@@ -175,7 +175,7 @@ export class TaskLog {
     return marks.length > 0;
   }
 
-  /** Called when the task has ended. Marks the remaining output and lets followers finish. */
+  /** Called when the task has ended. Marks the remaining output and lets following readers finish. */
   finish(): void {
     this.observe();
     for (const listener of this.#listeners) listener(null);
@@ -186,7 +186,7 @@ export class TaskLog {
     this.#window = null;
   }
 
-  /** Deletes the log and lets followers finish. */
+  /** Deletes the log and lets following readers finish. */
   remove(): void {
     this.#removed = true;
     this.finish();

@@ -71,7 +71,7 @@ export function holdingNow(owner: string, view: StoreView): Holding {
  * Tracks which object holds which address on each network. It mirrors the leases in the store, so that a free
  * address is found quickly.
  */
-export class AddressBook {
+export class AddressPool {
   readonly #networks = new Map<string, NetworkAddresses>();
   /** Networks that exist. Removed ones stay in `#networks` while tasks still run on them. */
   readonly #present = new Set<string>();
@@ -84,17 +84,17 @@ export class AddressBook {
   /** Nodes that tasks with addresses were assigned to or have left. */
   readonly moved = new Set<string>();
 
-  /** The book without the tasks, which may be too many for one step: see {@link readTask}. */
-  static of(view: StoreView): AddressBook {
-    const book = new AddressBook();
-    for (const network of view.network.all()) book.putNetwork(network);
-    for (const node of view.node.all()) book.putNode(node);
+  /** The pool without the tasks, which may be too many for one step: see {@link readTask}. */
+  static of(view: StoreView): AddressPool {
+    const pool = new AddressPool();
+    for (const network of view.network.all()) pool.putNetwork(network);
+    for (const node of view.node.all()) pool.putNode(node);
     for (const service of view.service.all()) {
-      book.put(holdingOfService(service, view));
-      book.keepFixed(service.id, service);
+      pool.put(holdingOfService(service, view));
+      pool.keepFixed(service.id, service);
     }
-    for (const { id } of view.handover.all()) book.put(holdingNow(`service/${id}`, view));
-    return book;
+    for (const { id } of view.handover.all()) pool.put(holdingNow(`service/${id}`, view));
+    return pool;
   }
 
   /**

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { NodeInfo } from "../../../manager/scheduler/node-info.ts";
 import { Pipeline } from "../../../manager/scheduler/pipeline.ts";
-import { judge, smallestChange } from "../../../manager/scheduler/verdict.ts";
+import { judge, smallestChange } from "../../../manager/scheduler/node-fit.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeState, PublishMode, type Task } from "../../../proto/generated.ts";
 import { sizedNode, sizedService, tasksOf } from "./cases.ts";

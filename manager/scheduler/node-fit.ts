@@ -29,10 +29,10 @@ export function judge(task: Task, info: NodeInfo): NodeFit {
  * The smallest change that would let the task fit on one of the nodes; undefined if it already fits on one, or
  * there are no nodes.
  */
-export function smallestChange(verdicts: readonly NodeFit[]): string | undefined {
+export function smallestChange(fits: readonly NodeFit[]): string | undefined {
   let least = Infinity;
   let change: string | undefined;
-  for (const { lacks } of verdicts) {
+  for (const { lacks } of fits) {
     const cost = lacks.reduce((sum, lack) => sum + lack.cost, 0);
     if (cost >= least) continue;
     least = cost;

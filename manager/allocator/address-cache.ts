@@ -2,31 +2,31 @@ import { decidedBy } from "../store/asker.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { AddressBook, holdingNow, type Holding } from "./address-book.ts";
+import { AddressPool, holdingNow, type Holding } from "./address-pool.ts";
 
-/** The address book, kept in step with the allocator's transactions. */
-export class Ledger {
+/** The address pool, kept in step with the allocator's transactions. */
+export class AddressCache {
   readonly #store: Store;
-  #book = new AddressBook();
-  /** Holdings recorded in the address book whose transaction is not committed yet. */
+  #pool = new AddressPool();
+  /** Holdings recorded in the address pool whose transaction is not committed yet. */
   readonly #drafts = new Set<Holding>();
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  get book(): AddressBook {
-    return this.#book;
+  get pool(): AddressPool {
+    return this.#pool;
   }
 
   init(view: StoreView): void {
-    this.#book = AddressBook.of(view);
+    this.#pool = AddressPool.of(view);
   }
 
   /** Records what an object will hold once the current transaction is committed. */
   draft(holding: Holding): void {
     this.#drafts.add(holding);
-    this.#book.put(holding);
+    this.#pool.put(holding);
   }
 
   /** Like `store.update`, but discards the drafts of `build` before each retry and when the update fails. */
@@ -47,7 +47,7 @@ export class Ledger {
   }
 
   #dropDrafts(view: StoreView): void {
-    for (const { owner } of this.#drafts) this.#book.put(holdingNow(owner, view));
+    for (const { owner } of this.#drafts) this.#pool.put(holdingNow(owner, view));
     this.#drafts.clear();
   }
 }

@@ -21,7 +21,10 @@ export interface FollowerLink {
   close(): void;
 }
 
-export interface RollCallModules extends Pick<DispatcherModules, "clock" | "log" | "store"> {
+export interface ReachabilityCheckModules extends Pick<
+  DispatcherModules,
+  "clock" | "log" | "store"
+> {
   readonly raft: Pick<RaftNode, "status" | "transferLeadership">;
   /** Undefined while this manager does not lead. */
   readonly health: () => Pick<NodeHealth, "suspects" | "heard"> | undefined;
@@ -31,7 +34,7 @@ export interface RollCallModules extends Pick<DispatcherModules, "clock" | "log"
 /** Whether more than a third of the nodes reach only that follower. It must also reach more in all, so handovers come to an end. */
 function isBetter(
   { heardNodeIds, nodeCount }: ReportResponse,
-  { store }: RollCallModules,
+  { store }: ReachabilityCheckModules,
 ): boolean {
   const { node } = store.view;
   const cutOff = heardNodeIds.filter((id) => node.get(id)?.status?.message === CUT_OFF_MESSAGE);
@@ -40,7 +43,10 @@ function isBetter(
   return 2 * cutOff.length > ready.length && nodeCount > ready.length;
 }
 
-export async function runRollCalls(modules: RollCallModules, signal: AbortSignal): Promise<void> {
+export async function runReachabilityChecks(
+  modules: ReachabilityCheckModules,
+  signal: AbortSignal,
+): Promise<void> {
   const { clock, log, raft, health, connect } = modules;
   const scope = new Scope(signal);
   let handedOverAtMs = -Infinity;

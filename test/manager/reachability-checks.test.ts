@@ -7,7 +7,7 @@ import { SeededRandom } from "../../lib/random.ts";
 import { NodeHealth } from "../../manager/dispatcher/node-health.ts";
 import { DISPATCHER_TIMES } from "../../manager/dispatcher/options.ts";
 import { NodeStreams } from "../../manager/node-streams.ts";
-import { runRollCalls } from "../../manager/roll-calls.ts";
+import { runReachabilityChecks } from "../../manager/reachability-checks.ts";
 import { runController } from "../../manager/store/controller.ts";
 import { Store } from "../../manager/store/store.ts";
 import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
@@ -66,7 +66,7 @@ class Swarm {
     };
     const ask = async (addr: string, ids: readonly string[], inner: AbortSignal) => {
       if (addr === "m3") await abortable(new Promise(() => {}), inner);
-      return make("ReportResponse", await this.streams.rollCall(ids, inner));
+      return make("ReportResponse", await this.streams.checkReachability(ids, inner));
     };
     const connect = (addr: string) => {
       const link = { addr, isOpen: true };
@@ -75,7 +75,7 @@ class Swarm {
     };
     this.#running = Promise.all([
       runController(health, this.#modules, signal),
-      runRollCalls({ ...this.#modules, raft, connect, health: () => health }, signal),
+      runReachabilityChecks({ ...this.#modules, raft, connect, health: () => health }, signal),
     ]);
     for (const id of NODES) await health.ready(id, description, id);
     for (const id of NODES) if (id !== "m2") this.connect(id);

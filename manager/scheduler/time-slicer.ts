@@ -7,7 +7,7 @@ const SLICE_MS = 2;
 const STEPS_PER_LOOK = 32;
 
 /** Divides long work into slices that do not block the event loop. */
-export class Pace {
+export class TimeSlicer {
   readonly #clock: Clock;
   #endsMs: number;
   #steps = 0;
