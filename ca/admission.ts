@@ -21,7 +21,7 @@ export interface Grant {
 }
 
 /** The node that asks to be admitted, and the time of the request. */
-interface Asker {
+interface Requester {
   /** The remote address of the connection, as seen by the manager that accepted it. */
   readonly addr: string;
   readonly now: number;
@@ -43,9 +43,9 @@ export function spentBy({ spec, uses, meta }: JoinToken, now: number): string | 
 
 /**
  * What a user-created token grants the joining node.
- * @throws SwarmError `failed-precondition` when it is used up or expired, or does not admit the asker's address
+ * @throws SwarmError `failed-precondition` when it is used up or expired, or does not admit the requester's address
  */
-export function grantOf(token: JoinToken, { addr, now }: Asker): Grant {
+export function grantOf(token: JoinToken, { addr, now }: Requester): Grant {
   const { id, spec } = token;
   const name = spec?.annotations?.name || id;
   const from = spec?.from ?? [];

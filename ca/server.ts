@@ -165,9 +165,9 @@ export class CaServer implements NodeCaApi {
     const { store, clock } = this.#modules;
     const { csr, token } = request;
     const nodeId = idFor(csr);
-    const asker = { addr: caller.addr, now: clock.now() };
+    const requester = { addr: caller.addr, now: clock.now() };
     const admit = (made: JoinToken | null): Node => {
-      const grant = own ?? (made && grantOf(made, asker));
+      const grant = own ?? (made && grantOf(made, requester));
       if (grant) return newNode(request, grant);
       throw invalid("A valid join token is necessary to join this cluster", {
         details: { reason: "bad-join-token" },

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { replaceFileSync } from "../../lib/durable-file.ts";
 import type { Logger } from "../../lib/log.ts";
-import type { MarkStore, SavedMarks } from "./driver/witness.ts";
+import type { MarkStore, SavedMarks } from "./driver/peer-progress-record.ts";
 import { readJsonFile } from "./json-file.ts";
 
 const NAME = "marks.json";

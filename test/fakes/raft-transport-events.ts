@@ -1,5 +1,5 @@
 import type { Message } from "../../raft/core/message.ts";
-import type { Mark } from "../../raft/shell/driver/witness.ts";
+import type { Mark } from "../../raft/shell/driver/peer-progress-record.ts";
 import type { MemberRecord } from "../../raft/shell/membership.ts";
 import type { Snapshot } from "../../raft/shell/snapshots/snapshot-store.ts";
 import type { SnapshotIntake, TransportEvents } from "../../raft/shell/transport/transport.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import type { Health } from "../../contract/api/skep-types.ts";
-import type { SavedMarks } from "../../raft/shell/driver/witness.ts";
+import type { SavedMarks } from "../../raft/shell/driver/peer-progress-record.ts";
 import { until, type SystemCluster } from "./cluster.ts";
 import type { SwarmProcess } from "./swarm-process.ts";
 import { assertMentions } from "../assert-error.ts";

@@ -20,7 +20,7 @@ import { Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { Snapshotting, type SnapshotSettings } from "./snapshotting.ts";
 import { StatusReport } from "./status-report.ts";
-import { Witness, type MarkStore } from "./witness.ts";
+import { PeerProgressRecord, type MarkStore } from "./peer-progress-record.ts";
 
 export interface DriverOptions {
   readonly self: MemberRecord;
@@ -81,7 +81,7 @@ export interface Parts {
   readonly leaderWatch: LeaderWatch;
   readonly space: FreeSpace;
   readonly status: StatusReport;
-  readonly witness: Witness;
+  readonly peerProgress: PeerProgressRecord;
 }
 
 /** Adapts the log store to the core's view of it. `snapshot` returns the newest snapshot that can be sent. */
@@ -166,7 +166,7 @@ export function assembleParts(
     leaderWatch,
     space,
     status,
-    witness: new Witness(core, store, modules.marks),
+    peerProgress: new PeerProgressRecord(core, store, modules.marks),
   };
 }
 

@@ -58,7 +58,7 @@ export class RaftDriver {
   /** Starts the member. Resolves when the host has loaded the stored snapshot and the member takes part. */
   async start(): Promise<void> {
     const { port, transport, clock, store } = this.#modules;
-    const { group, status, snapshotting, leaderWatch, witness } = this.#parts;
+    const { group, status, snapshotting, leaderWatch, peerProgress } = this.#parts;
     port.onMessages((messages) =>
       this.#guard(() => {
         this.#parts.leaderWatch.hostSeen();
@@ -78,9 +78,9 @@ export class RaftDriver {
       onHello: (peer, seen) =>
         this.#guard(() => {
           group.heard(peer);
-          if (store.boot < seen.boot || witness.isBehind(peer.id, seen)) this.#lost(peer.id);
+          if (store.boot < seen.boot || peerProgress.isBehind(peer.id, seen)) this.#lost(peer.id);
         }),
-      markOf: (id) => witness.markOf(id),
+      markOf: (id) => peerProgress.markOf(id),
       onReset: (id) => this.#guard(() => status.isWithdrawn || leaderWatch.onReset(id)),
       onRemoved: () => this.#guard(() => status.removed()),
       isRemoved: (id) => group.isRemoved(id),
@@ -158,14 +158,14 @@ export class RaftDriver {
   }
 
   #tick(): void {
-    const { reads, changes, snapshotting, leaderWatch, space, witness, group } = this.#parts;
+    const { reads, changes, snapshotting, leaderWatch, space, peerProgress, group } = this.#parts;
     const now = this.#modules.clock.monotonic();
     if (this.#parts.status.isWithdrawn) this.#parts.status.publish();
     else this.#core.tick(now);
     reads.tick(this.#core, now);
     const status = this.#core.status();
     changes.tend(status);
-    witness.tick(status, group, now);
+    peerProgress.tick(status, group, now);
     if (!this.#parts.status.isWithdrawn) leaderWatch.check(status);
     this.#run(() => snapshotting.release(status));
     this.#run(() => snapshotting.look(now));
@@ -174,7 +174,7 @@ export class RaftDriver {
   }
 
   #receive(messages: readonly Message[]): void {
-    const { status, witness } = this.#parts;
+    const { status, peerProgress } = this.#parts;
     for (const message of messages) {
       if (this.#showsLoss(message)) this.#lost(message.from);
       if (!status.isWithdrawn && this.#contradictsCommitted(message)) {
@@ -184,7 +184,7 @@ export class RaftDriver {
       }
       // Its vote could elect a leader that lacks committed entries.
       if (status.isWithdrawn) return;
-      witness.note(message);
+      peerProgress.note(message);
       if (this.#acknowledgesTooMuch(message)) continue;
       const result = this.#core.step(message);
       if (result !== "ok")
@@ -193,11 +193,14 @@ export class RaftDriver {
     this.#wake();
   }
 
-  #lost(witness: Id): void {
+  #lost(reporter: Id): void {
     const { status } = this.#parts;
     if (status.isWithdrawn) return;
-    this.#modules.log.error({ witness }, "this manager has lost changes that it had acknowledged");
-    status.lostEntries(witness);
+    this.#modules.log.error(
+      { witness: reporter },
+      "this manager has lost changes that it had acknowledged",
+    );
+    status.lostEntries(reporter);
     this.#core.stepDown();
   }
 
@@ -252,8 +255,8 @@ export class RaftDriver {
   }
 
   #handle(ready: Ready): void {
-    const { apply, reads, status, witness } = this.#parts;
-    const outgoing = ready.messages.filter(isForPeer).map((message) => witness.stamp(message));
+    const { apply, reads, status, peerProgress } = this.#parts;
+    const outgoing = ready.messages.filter(isForPeer).map((message) => peerProgress.stamp(message));
     const term = ready.hardState?.term ?? this.#term;
     const turned = ready.softState !== null || term !== this.#term;
     this.#term = term;

@@ -20,7 +20,7 @@ export class StatusReport {
   /** Set when a peer reports that this node was removed; its own log may never contain that. */
   #removed = false;
   /** The member that has shown that this one has lost entries; 0 = none. */
-  #witness: Id = 0;
+  #reporter: Id = 0;
   /** The leader that lacks an entry which this member has committed; 0 = none. */
   #rival: Id = 0;
   readonly #commitAtStart: number;
@@ -42,12 +42,12 @@ export class StatusReport {
 
   /** Whether this node must neither vote nor answer. */
   get isWithdrawn(): boolean {
-    return this.#counts(this.#witness) || this.#counts(this.#rival);
+    return this.#counts(this.#reporter) || this.#counts(this.#rival);
   }
 
-  /** Records that member `witness` knows of entries that this node no longer has. */
-  lostEntries(witness: Id): void {
-    this.#witness = witness;
+  /** Records that member `reporter` knows of entries that this node no longer has. */
+  lostEntries(reporter: Id): void {
+    this.#reporter = reporter;
     this.publish();
   }
 

@@ -1,6 +1,6 @@
 import type { Message } from "../../core/message.ts";
 import type { TlsMaterial } from "../../../proto/node-tls.ts";
-import type { Mark } from "../driver/witness.ts";
+import type { Mark } from "../driver/peer-progress-record.ts";
 import type { MemberRecord } from "../membership.ts";
 import type { Snapshot } from "../snapshots/snapshot-store.ts";
 

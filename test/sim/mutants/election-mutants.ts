@@ -5,21 +5,25 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
   mutant(
     ["roll-back-unnoticed", "roll-back", "only the leader's heartbeat shows that a disk went back"],
     [
-      "shell/driver/witness.ts",
+      "shell/driver/peer-progress-record.ts",
       "return own.term < mark.term || own.index < mark.index;",
       "return false;",
     ],
   ),
   mutant(
     ["roll-back-forgotten", "roll-back", "a restart loses what a member knows of the others"],
-    ["shell/driver/witness.ts", "this.#marks = file.load();", "this.#marks = new Map();"],
+    [
+      "shell/driver/peer-progress-record.ts",
+      "this.#marks = file.load();",
+      "this.#marks = new Map();",
+    ],
   ),
   mutant(
     ["roll-back-ignored", "roll-back", "a member that has lost entries goes on voting"],
     [
       "shell/driver/raft-driver.ts",
-      "      if (status.isWithdrawn) return;\n      witness",
-      "      witness",
+      "      if (status.isWithdrawn) return;\n      peerProgress",
+      "      peerProgress",
     ],
   ),
   mutant(

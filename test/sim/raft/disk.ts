@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import type { Entry } from "../../../raft/core/types.ts";
-import type { SavedMarks } from "../../../raft/shell/driver/witness.ts";
+import type { SavedMarks } from "../../../raft/shell/driver/peer-progress-record.ts";
 import type { LogStore, LogWrite, SnapshotPoint } from "../../../raft/shell/log/log-store.ts";
 import { MemoryDisk, MemoryLogStore } from "../../fakes/memory-log-store.ts";
 import { demand } from "../violation.ts";
