@@ -6,7 +6,7 @@ import { every, sleep } from "../lib/clock.ts";
 import { textOf } from "../worker/runtime/proc.ts";
 import { make } from "../proto/codec.ts";
 import { Prober } from "../worker/runtime/probes/prober.ts";
-import { planProbe } from "../worker/runtime/probes/verdict.ts";
+import { planProbe } from "../worker/runtime/probes/probe-state.ts";
 import { cpuSeconds, cpuSecondsOfEnded } from "./cpu-time.ts";
 import { resultOf, type CaseResult } from "./report.ts";
 import type { BenchModules, BenchOptions } from "./suite.ts";

@@ -10,7 +10,7 @@ import { systemRandom } from "../../lib/random.ts";
 import { make } from "../../proto/codec.ts";
 import type { OverlayTask } from "../../proto/generated.ts";
 import { FabricClient } from "../../worker/network/fabric/fabric-client.ts";
-import { Detached } from "../../worker/network/keeper.ts";
+import { Detached } from "../../worker/network/pause-process.ts";
 import { IPV4, IPV6 } from "../../worker/network/kernel/family.ts";
 import { KernelPlane } from "../../worker/network/kernel/kernel-plane.ts";
 import { WireGuard } from "../../worker/network/kernel/tunnel/wireguard.ts";

@@ -26,15 +26,15 @@ const OBEYS = /^table ip skep-input \{/m;
 const TC_SCRIPT = `command -v tc >/dev/null || { printf 'lacks tc '; for one in ${PACKAGE_MANAGERS.join(" ")}; do [ ! -e /usr/bin/$one ] || printf '%s ' $one; done; echo; }`;
 
 /** What worker/network/kernel/firewall/input-plan.ts needs of the kernel. IPv6 counts only where it is on. */
-const TRIAL = `tc qdisc add dev lo clsact
+const FEATURE_TEST = `tc qdisc add dev lo clsact
 tc filter add dev lo egress protocol all u32 match u32 0 0 indev lo action mirred ingress redirect dev lo
 copy() { nft "add table $1 trial; add chain $1 trial copy; add rule $1 trial copy dup to $2 device lo"; }
 copy ip 127.0.0.1
 [ "$1" != 0 ] || copy ip6 ::1`;
 
-/** Prints the first error of the trial, which has its own network namespace. A node without nftables changes no rules. */
-const TRIAL_SCRIPT = `if unshare -n nft add table ip trial 2>/dev/null; then
-  error=$(unshare -n sh -ec '${TRIAL}' sh "$(cat /proc/sys/net/ipv6/conf/all/disable_ipv6 2>/dev/null)" 2>&1) || echo "trial fails: $error" | head -n 1
+/** Prints the first error of the feature test, which has its own network namespace. A node without nftables changes no rules. */
+const FEATURE_TEST_SCRIPT = `if unshare -n nft add table ip trial 2>/dev/null; then
+  error=$(unshare -n sh -ec '${FEATURE_TEST}' sh "$(cat /proc/sys/net/ipv6/conf/all/disable_ipv6 2>/dev/null)" 2>&1) || echo "trial fails: $error" | head -n 1
 fi`;
 
 export interface NodeHost {
@@ -77,7 +77,7 @@ export async function portsToBeClosed(
     const name = nodeName(node);
     const listing = await about(
       name,
-      host.run(`${TC_SCRIPT}; ${TRIAL_SCRIPT}; ${FIREWALL_SCRIPT}`),
+      host.run(`${TC_SCRIPT}; ${FEATURE_TEST_SCRIPT}; ${FIREWALL_SCRIPT}`),
     );
     const ports = [...(HAS_OVERLAYS.test(listing) ? ingress : []), ...own];
     if (ports.length === 0 || OBEYS.test(listing)) continue;

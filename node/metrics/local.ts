@@ -31,7 +31,7 @@ export function networkFamilies(counts: NodeNetworkCounts | undefined): readonly
     counter(
       "swarm_node_network_repaired_total",
       "Kernel entries that other programs had changed and swarmd restored",
-      counts?.mended ?? 0,
+      counts?.repaired ?? 0,
     ),
     gauge(
       "swarm_node_network_port_troubles",

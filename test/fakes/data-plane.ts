@@ -33,7 +33,7 @@ const copyOf = ({ nodes, tasks, services }: Overlay): Held => ({
  */
 export class FakeDataPlane implements DataPlane {
   networking: NodeNetworking = make("NodeNetworking", { overlays: true });
-  readonly counts = { open: 0, refused: 0, unreachable: 0, mended: 0, portTroubles: 0 };
+  readonly counts = { open: 0, refused: 0, unreachable: 0, repaired: 0, portTroubles: 0 };
   readonly portTroubles = new PortTroubles();
   readonly heldClients = { serviceIds: new Set<string>(), begun: new Condition() };
   /** The overlays in force, by network id. */

@@ -17,7 +17,7 @@ export interface NetworkCounts {
   /** Connections closed because no task accepted them. */
   readonly unreachable: number;
   /** Kernel entries that other programs had changed and that were restored. */
-  readonly mended: number;
+  readonly repaired: number;
   /** Published ports that clients cannot properly reach through this node. */
   readonly portTroubles: number;
 }
@@ -49,7 +49,7 @@ export interface OverlayPaths {
 export type InspectionKind = "look" | "repair" | "routine";
 
 /** Entries that other programs had changed, found and repaired in one pass. */
-export interface Mending {
+export interface RepairRecord {
   readonly atMs: number;
   readonly names: readonly string[];
 }
@@ -64,7 +64,7 @@ export interface Inspection {
   /** Why the last change failed; empty if it did not. */
   readonly failure: string;
   /** The last repairs that the data plane made by itself. */
-  readonly mendings: readonly Mending[];
+  readonly recentRepairs: readonly RepairRecord[];
   readonly lostTasks: readonly LostTask[];
   /** The facts of each network namespace that carries overlays. */
   readonly hosts: readonly { readonly place: string; readonly facts: HostNetworkFacts }[];
@@ -75,7 +75,7 @@ export const NOTHING_FOUND: Inspection = {
   found: [],
   left: [],
   failure: "",
-  mendings: [],
+  recentRepairs: [],
   lostTasks: [],
   hosts: [],
 };

@@ -16,7 +16,7 @@ import type {
 import { NO_NETWORK, type ListeningProbe, type TaskNetwork } from "../runtime/runtime.ts";
 import { awaitListening, heldPorts } from "./await-listening.ts";
 import type { DataPlane, NetworkCounts } from "./data-plane.ts";
-import { Detours } from "./detours.ts";
+import { UnreachableNodeFilter } from "./unreachable-node-filter.ts";
 import {
   NetworkDoctor,
   type DoctorCounts,
@@ -57,9 +57,9 @@ export class NodeNetwork {
   readonly #modules: NodeNetworkModules;
   readonly #scope: Scope;
   readonly #overlays = new Overlays();
-  readonly #turns = new SerialQueue({ what: "network maps", max: WAITING_MAX });
+  readonly #queue = new SerialQueue({ what: "network maps", max: WAITING_MAX });
   readonly #settling: Settling;
-  readonly #detours: Detours;
+  readonly #unreachableFilter: UnreachableNodeFilter;
   readonly #doctor: NetworkDoctor | undefined;
   /** Notified when new maps have been applied. */
   readonly #changed = new Condition();
@@ -75,9 +75,9 @@ export class NodeNetwork {
     this.#settling = new Settling(modules);
     this.#scope = new Scope(signal);
     const { plane } = modules;
-    this.#detours = new Detours(nodeId);
+    this.#unreachableFilter = new UnreachableNodeFilter(nodeId);
     const onRound = async (): Promise<void> => {
-      if (plane) await this.#turns.run(() => this.#follow([], plane));
+      if (plane) await this.#queue.run(() => this.#follow([], plane));
     };
     this.#doctor = plane && new NetworkDoctor({ nodeId }, { ...modules, plane, onRound });
   }
@@ -111,7 +111,7 @@ export class NodeNetwork {
         log.warn({ err: error }, "the saved network maps cannot be used");
       }
     };
-    this.#scope.run(() => this.#turns.run(loadSaved));
+    this.#scope.run(() => this.#queue.run(loadSaved));
     this.#scope.run((inner) => doctor.run(inner));
   }
 
@@ -155,7 +155,7 @@ export class NodeNetwork {
   async take(message: NetworkMapMessage): Promise<void> {
     const { plane } = this.#modules;
     if (!plane) return;
-    await this.#turns.run(() => this.#apply(message, plane));
+    await this.#queue.run(() => this.#apply(message, plane));
     this.#isSaved = false;
     if (this.#isSaving) return;
     this.#isSaving = true;
@@ -224,7 +224,7 @@ export class NodeNetwork {
   /** Resolves when all work has ended, after the signal aborted; the last maps are on disk then. */
   async close(): Promise<void> {
     await this.#scope.close();
-    await this.#turns.settled();
+    await this.#queue.settled();
     if (!this.#isSaved) await this.#save();
   }
 
@@ -246,7 +246,7 @@ export class NodeNetwork {
   /** Passes changes of the maps, and of the set of nodes to avoid, to the data plane. */
   async #follow(deltas: readonly OverlayDelta[], plane: DataPlane): Promise<void> {
     const silent = this.#doctor?.silentPaths() ?? [];
-    const routed = this.#detours.route({ maps: this.#overlays.maps, deltas }, silent);
+    const routed = this.#unreachableFilter.route({ maps: this.#overlays.maps, deltas }, silent);
     if (routed.deltas.length > 0) await plane.follow(routed.maps, routed.deltas);
   }
 

@@ -25,7 +25,7 @@ function reportOn(peers: readonly string[], silent: readonly string[]): unknown 
   });
   const facts = {
     overlays: [],
-    inspection: { found: [], left: [], hosts: [], lostTasks: [], mendings: [] },
+    inspection: { found: [], left: [], hosts: [], lostTasks: [], recentRepairs: [] },
     measured,
     isHeard: () => false,
     portTroubles: [],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol } from "../../../proto/generated.ts";
-import { findKeeper } from "../../../worker/network/keeper.ts";
+import { findPauseProcess } from "../../../worker/network/pause-process.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
 import { needOverlays, NetworkFixture, TASK_PORT, type Peer } from "./fixture.ts";
@@ -119,7 +119,7 @@ describe("the kernel data plane, on hosts that interfere with it", () => {
       // The doctor keeps a socket in the fabric.
       await plane.call("examine", { isRepair: false });
       const { pid } = await plane.call("fabric", undefined);
-      process.kill((await findKeeper(settings.dir))!.pid, "SIGKILL");
+      process.kill((await findPauseProcess(settings.dir))!.pid, "SIGKILL");
       if (isWithProcess) process.kill(pid, "SIGKILL");
       await eventually("the service's task is lost", async () => (await lost()) === "web0");
       await eventually("the new fabric is complete", async () => (await failure()) === "");

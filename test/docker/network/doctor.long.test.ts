@@ -171,13 +171,13 @@ describe("a node's network doctor, on two hosts", () => {
 
   it("repairs changes in its periodic examination, which replaces a comparison", async () => {
     const { plane } = fixture.host(0);
-    const before = await plane.call("mended", undefined);
+    const before = await plane.call("repaired", undefined);
     await fixture.inFabric(0, "ip", "rule", "del", "pref", "10");
     // This data plane never compares by itself.
     await plane.call("watch", undefined);
     await eventually(
       "it is repaired",
-      async () => (await plane.call("mended", undefined)) > before,
+      async () => (await plane.call("repaired", undefined)) > before,
     );
     await isWell(0);
   });

@@ -155,11 +155,11 @@ for (const backend of FIREWALL_BACKENDS)
     it("still work after the whole ruleset is flushed", async () => {
       for (const node of HOSTS) {
         const { namespace, plane } = fixture.host(node);
-        const before = await plane.call("mended", undefined);
+        const before = await plane.call("repaired", undefined);
         await fixture.run(namespace, "nft", "flush", "ruleset");
         await startEngine(node);
-        await eventually("the plane has mended its table", async () => {
-          return (await plane.call("mended", undefined)) > before;
+        await eventually("the plane has repaired its table", async () => {
+          return (await plane.call("repaired", undefined)) > before;
         });
       }
       await untilForwarded();

@@ -294,11 +294,11 @@ describe("the kernel's data plane, on three hosts", () => {
       }
       await fixture.outsider.call("ask", { ...published, ...thirty });
       assert.equal(await counted(), 90);
-      const mended = await plane.call("mended", undefined);
+      const repaired = await plane.call("repaired", undefined);
       for (const [overlay, service] of services) overlay.service("web", service);
       await fixture.tell(...overlays);
       assert.equal(await counted(), undefined);
-      assert.equal(await plane.call("mended", undefined), mended);
+      assert.equal(await plane.call("repaired", undefined), repaired);
     });
 
     it("holds clients of a published port until a task serves, if configured", async () => {
@@ -493,10 +493,10 @@ describe("the kernel's data plane, on three hosts", () => {
       // Repairs what earlier tests have changed, which would be counted below.
       await plane.call("examine", { isRepair: true });
       for (const [where, change] of changes) {
-        const before = await plane.call("mended", undefined);
+        const before = await plane.call("repaired", undefined);
         await where(...change.split(" "));
-        await eventually("the plane has mended it", async () => {
-          return (await plane.call("mended", undefined)) > before;
+        await eventually("the plane has repaired it", async () => {
+          return (await plane.call("repaired", undefined)) > before;
         });
         const answers = await client(0).call("ask", { ...vip, ...thirty });
         assert.deepEqual(answers, { web0: 15, web1: 15 }, change);

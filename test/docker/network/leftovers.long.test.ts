@@ -108,10 +108,10 @@ describe("the kernel's data plane, on a host", () => {
     const rename = "ip link set ovvx4097 down && ip link set ovvx4097 name foreign0";
     await inFabric("sh", "-c", rename);
     await plane.call("examine", { isRepair: true });
-    const before = await plane.call("mended", undefined);
+    const before = await plane.call("repaired", undefined);
     await inFabric("ip", "link", "del", "foreign0");
     await plane.call("examine", { isRepair: true });
-    assert.ok((await plane.call("mended", undefined)) > before);
+    assert.ok((await plane.call("repaired", undefined)) > before);
     await fixture.tell();
   });
 
@@ -121,13 +121,13 @@ describe("the kernel's data plane, on a host", () => {
     const list = (): Promise<string> =>
       inFabric("nft", "-a", "list", "chain", "ip", "skep", "filter-forward");
     const [, handle = ""] = /\tdrop # handle (\d+)/.exec(await list()) ?? [];
-    const before = await plane.call("mended", undefined);
+    const before = await plane.call("repaired", undefined);
     const chain = ["ip", "skep", "filter-forward"];
     const other = ["handle", handle, "accept"];
     await inFabric("nft", "replace", "rule", ...chain, ...other);
-    await eventually("it is mended", async () => /\tdrop #/.test(await list()));
+    await eventually("it is repaired", async () => /\tdrop #/.test(await list()));
     await eventually("it is counted", async () => {
-      return (await plane.call("mended", undefined)) === before + 1;
+      return (await plane.call("repaired", undefined)) === before + 1;
     });
     await fixture.tell();
   });

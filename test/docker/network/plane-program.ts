@@ -149,7 +149,7 @@ const calls = {
 
   /** The names of the entries that were repaired lately. */
   async repairs(): Promise<readonly string[]> {
-    return (await opened().inspect("look")).mendings.flatMap(({ names }) => names);
+    return (await opened().inspect("look")).recentRepairs.flatMap(({ names }) => names);
   },
 
   lostTasks(): readonly string[] {
@@ -195,8 +195,8 @@ const calls = {
     return answers.filter((ms) => ms !== undefined).length;
   },
 
-  mended(): number {
-    return opened().counts.mended;
+  repaired(): number {
+    return opened().counts.repaired;
   },
 
   clear(): Promise<void> {

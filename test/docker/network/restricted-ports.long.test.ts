@@ -65,7 +65,7 @@ describe("a port that is published on certain addresses, in the kernel", () => {
 
   it("follows an address that is added to the interface and moved to another, without counting repairs", async () => {
     const address = fixture.lan.address(100);
-    const mended = await host.plane.call("mended", undefined);
+    const repaired = await host.plane.call("repaired", undefined);
     const becomes = (answers: string): Promise<boolean> =>
       eventually(
         `the answers are ${answers}`,
@@ -76,7 +76,7 @@ describe("a port that is published on certain addresses, in the kernel", () => {
     await onHost(`ip address add ${address}/32 dev lo; ip address del ${address}/32 dev eth0`);
     await becomes(CLOSED);
     assert.equal(await ask(fixture.outsider, host.address), OPEN);
-    assert.equal(await host.plane.call("mended", undefined), mended);
+    assert.equal(await host.plane.call("repaired", undefined), repaired);
   });
 
   it("answers everywhere again when the restriction is lifted", async () => {

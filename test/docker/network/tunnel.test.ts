@@ -149,7 +149,7 @@ for (const ipv4 of [true, false])
     it("makes no repairs unless it is changed externally", async () => {
       const { plane } = fixture.host(1);
       assert.deepEqual((await plane.call("examine", { isRepair: true })).findings, []);
-      assert.equal(await plane.call("mended", undefined), 0);
+      assert.equal(await plane.call("repaired", undefined), 0);
     });
 
     it("accepts the overlay's packets only from the tunnel", async () => {
@@ -340,7 +340,7 @@ describe("a swarm that switches to the tunnel", () => {
     assert.equal(await plainPeers(2), "n0,n1");
     assert.deepEqual(await fixture.mtusOf(swarm.name(overlay, 0)), [1_375]);
     await keepsConnection();
-    assert.equal(await fixture.host(0).plane.call("mended", undefined), 0);
+    assert.equal(await fixture.host(0).plane.call("repaired", undefined), 0);
   });
 
   it("does not return to plain text after a restart without the tunnel", async () => {

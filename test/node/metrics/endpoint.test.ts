@@ -51,7 +51,7 @@ describe("the metrics of a node", () => {
       open: 3,
       refused: 1,
       unreachable: 2,
-      mended: 4,
+      repaired: 4,
       portTroubles: 5,
       findings: 6,
       silentPaths: 7,

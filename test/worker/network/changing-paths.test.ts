@@ -52,7 +52,7 @@ async function examine(network: Network) {
   let round = 0;
   let queries = 0;
   const plane = {
-    counts: { mended: 0 },
+    counts: { repaired: 0 },
     portTroubles: { list: () => [] },
     heardAt: () => 0,
     inspect: () => Promise.resolve(NOTHING_FOUND),

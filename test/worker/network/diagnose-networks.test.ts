@@ -123,13 +123,13 @@ describe("the diagnosis of a node's networks", () => {
   });
 
   it("names the program that keeps changing an entry, but not after a single change", () => {
-    const mending = (minutes: number) => {
+    const repair = (minutes: number) => {
       return { atMs: NOW - minutes * MINUTE_MS, names: [NEIGHBOUR.name] };
     };
-    const once = diagnose({ mendings: [mending(5), mending(90), mending(100)] });
+    const once = diagnose({ recentRepairs: [repair(5), repair(90), repair(100)] });
     assert.deepEqual(once.findings, []);
     assert.match(once.well.join(), /changes by others \(repairs within an hour: 1\)/);
-    const often = diagnose({ mendings: [1, 2, 3].map(mending) }).findings;
+    const often = diagnose({ recentRepairs: [1, 2, 3].map(repair) }).findings;
     assert.equal(often[0]?.cause, "another program keeps changing neigh 10.0.1.2 dev ovvx4097");
     assert.equal(often[0].level, FindingLevel.WARNING);
   });

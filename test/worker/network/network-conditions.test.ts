@@ -17,7 +17,7 @@ const MISSING = { part: "rule", name: "table ip skep", expected: "a table", actu
 describe("the conditions of a node's networks", () => {
   let clock: SimClock;
   let conditions: NodeConditions;
-  let host: { lost: readonly string[]; mended: number; examinations: number; hangs: boolean };
+  let host: { lost: readonly string[]; repaired: number; examinations: number; hangs: boolean };
   let isUndone: boolean;
   let stop: () => Promise<unknown>;
   const reasons = () => conditions.list.map(({ reason }) => reason);
@@ -25,7 +25,7 @@ describe("the conditions of a node's networks", () => {
   beforeEach(() => {
     clock = new SimClock();
     conditions = new NodeConditions({ clock, log: silentLog });
-    host = { lost: [], mended: 0, examinations: 0, hangs: false };
+    host = { lost: [], repaired: 0, examinations: 0, hangs: false };
     isUndone = false;
     const plane = {
       counts: host,
@@ -62,7 +62,7 @@ describe("the conditions of a node's networks", () => {
   });
 
   it("are raised within 20 s of a flush that swarmd noticed, and cleared within 10 s of the repair", async () => {
-    Object.assign(host, { lost: ["nat", "filter"], mended: 3 });
+    Object.assign(host, { lost: ["nat", "filter"], repaired: 3 });
     await clock.advance(20_000);
     assert.deepEqual(reasons(), ["firewall-rules-lost"]);
     host.lost = [];
@@ -73,7 +73,7 @@ describe("the conditions of a node's networks", () => {
   it("last while another program undoes every repair", async () => {
     isUndone = true;
     for (let round = 1; round <= 13; round++) {
-      host.mended++;
+      host.repaired++;
       await clock.advance(10_000);
       if (round >= 4) assert.deepEqual(reasons(), ["network-misconfigured"], `round ${round}`);
     }

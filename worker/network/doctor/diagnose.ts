@@ -120,7 +120,7 @@ function listed<T>(all: readonly T[], each: (one: T) => NetworkFinding): readonl
 function drift({ inspection, node, lastingFailure }: NetworkFacts): Checked {
   const { found, left, failure } = inspection;
   const names = new Set(left.map(({ name }) => name));
-  const mended = found.filter(({ name }) => !names.has(name));
+  const repaired = found.filter(({ name }) => !names.has(name));
   const next = failure === "" ? `swarm network doctor ${node} --fix` : "journalctl -u swarmd";
   const reason = failure === "" ? "" : `, and repairing it fails: ${failure}`;
   const cause = "this node cannot set up its networks or published ports";
@@ -135,7 +135,7 @@ function drift({ inspection, node, lastingFailure }: NetworkFacts): Checked {
       ),
     ),
     ...asCondition("network-misconfigured", failing),
-    ...listed(mended, (one) => finding(FindingLevel.MENDED, causeOf(one), evidenceOf(one))),
+    ...listed(repaired, (one) => finding(FindingLevel.MENDED, causeOf(one), evidenceOf(one))),
   ];
   return { well: "links, addresses, entries and rules", findings };
 }
@@ -293,7 +293,7 @@ function ports({ portTroubles, lastingFailure }: NetworkFacts): Checked {
 /** Entries that other programs change repeatedly. */
 function meddlers({ inspection, nowMs }: NetworkFacts): Checked {
   const times = new Map<string, number>();
-  const recent = inspection.mendings.filter(({ atMs }) => atMs > nowMs - RECENT_MS);
+  const recent = inspection.recentRepairs.filter(({ atMs }) => atMs > nowMs - RECENT_MS);
   for (const { names: changed } of recent)
     for (const name of changed) times.set(name, (times.get(name) ?? 0) + 1);
   const often = [...times].filter(([, count]) => count >= RECENT_TIMES);

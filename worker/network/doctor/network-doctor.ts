@@ -50,7 +50,7 @@ export class NetworkDoctor {
   readonly #modules: NetworkDoctorModules;
   readonly #watch: PathWatch;
   readonly #send: SendProbes;
-  readonly #turns = new SerialQueue({ what: "examinations of the networks", max: WAITING_MAX });
+  readonly #queue = new SerialQueue({ what: "examinations of the networks", max: WAITING_MAX });
   #findings: readonly NetworkFinding[] = [];
   /** Causes that were logged last. */
   #told = "";
@@ -58,7 +58,7 @@ export class NetworkDoctor {
   #faults: readonly Observation[] = [];
   #hasFailed = false;
   /** The data plane's count of repairs at the last examination. */
-  #mended = 0;
+  #repaired = 0;
 
   constructor(options: NetworkDoctorOptions, modules: NetworkDoctorModules) {
     this.#options = { roundMs: ROUND_MS, ...options };
@@ -94,7 +94,7 @@ export class NetworkDoctor {
       try {
         await this.#round(Math.floor(clock.now() / roundMs), signal);
         await this.#modules.onRound?.();
-        if (count % ROUNDS_PER_EXAMINATION === 0 || this.#isInDoubt())
+        if (count % ROUNDS_PER_EXAMINATION === 0 || this.#suspectsFault())
           await this.#examineQuietly(signal);
       } catch (error) {
         signal.throwIfAborted();
@@ -109,12 +109,12 @@ export class NetworkDoctor {
 
   /** Examines everything, and first repairs what the node can repair, if `isRepair`. */
   examine(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
-    return this.#turns.run(() => this.#examine(isRepair ? "repair" : "look", signal));
+    return this.#queue.run(() => this.#examine(isRepair ? "repair" : "look", signal));
   }
 
   /** Whether to check in every round. A program that changed Skep's rules may have changed the engine's too. */
-  #isInDoubt(): boolean {
-    const isChanged = this.#modules.plane.counts.mended !== this.#mended;
+  #suspectsFault(): boolean {
+    const isChanged = this.#modules.plane.counts.repaired !== this.#repaired;
     return isChanged || this.#lasting.isSuspect || this.#hasFailed;
   }
 
@@ -123,7 +123,7 @@ export class NetworkDoctor {
     this.#findings = findings.filter(({ level }) => level !== FindingLevel.MENDED);
     this.#faults = this.#lasting.take(this.#findings, clock.monotonic());
     this.#hasFailed = false;
-    this.#mended = plane.counts.mended;
+    this.#repaired = plane.counts.repaired;
     onFaults?.(this.#faults);
   }
 
@@ -134,8 +134,8 @@ export class NetworkDoctor {
       return;
     }
     // Right after a repair all is well, even if another program keeps undoing it.
-    const kind = this.#isInDoubt() ? "look" : "routine";
-    const { findings } = await this.#turns.run(() => this.#examine(kind, signal));
+    const kind = this.#suspectsFault() ? "look" : "routine";
+    const { findings } = await this.#queue.run(() => this.#examine(kind, signal));
     const causes = findings.map(({ cause }) => cause).join("; ");
     if (causes !== this.#told && causes !== "")
       this.#modules.log.warn({ causes }, "this node's networks have faults");
@@ -192,9 +192,9 @@ export class NetworkDoctor {
       [...overlay.peers.keys()].flatMap((nodeId) => pathTo(nodeId, overlay) ?? []),
     );
     if (all.length <= MEASURED_MAX) return all;
-    const doubted = new Set([...this.#watch.in("silent"), ...this.#watch.in("narrow")].map(keyOf));
-    const chosen = all.filter((path) => doubted.has(keyOf(path))).slice(0, MEASURED_MAX);
-    const others = all.filter((path) => !doubted.has(keyOf(path)));
+    const suspects = new Set([...this.#watch.in("silent"), ...this.#watch.in("narrow")].map(keyOf));
+    const chosen = all.filter((path) => suspects.has(keyOf(path))).slice(0, MEASURED_MAX);
+    const others = all.filter((path) => !suspects.has(keyOf(path)));
     while (chosen.length < MEASURED_MAX && others.length > 0)
       chosen.push(...others.splice(random.int(others.length), 1));
     return chosen;

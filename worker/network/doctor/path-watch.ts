@@ -7,8 +7,8 @@ import type { OverlayPaths } from "../data-plane.ts";
  */
 export const PEERS_PER_ROUND = 8;
 /** Maximum unresponsive paths that are probed again in each round. */
-const DOUBTED_PER_ROUND = 8;
-const DOUBTED_MAX = 1_000;
+const SUSPECTS_PER_ROUND = 8;
+const SUSPECTS_MAX = 1_000;
 /** Consecutive rounds after which a path counts as broken, or as healthy again. */
 export const ROUNDS = 3;
 /** Maximum number of unreachable nodes that are reported to the managers. */
@@ -29,7 +29,7 @@ export interface PathAnswer {
   readonly isHeard: boolean;
 }
 
-interface Doubt {
+interface Suspect {
   readonly path: Path;
   /** Consecutive rounds whose result differs from the path's state. */
   readonly changes: number;
@@ -50,7 +50,7 @@ export function keyOf({ networkId, nodeId }: Pick<Path, "networkId" | "nodeId">)
 export class PathWatch {
   readonly #nodeId: string;
   /** Paths that are unhealthy, or were in the last round; least recently probed first. */
-  readonly #doubts = new Map<string, Doubt>();
+  readonly #suspects = new Map<string, Suspect>();
 
   constructor(nodeId: string) {
     this.#nodeId = nodeId;
@@ -62,10 +62,10 @@ export class PathWatch {
    */
   choose(overlays: readonly OverlayPaths[], round: number): readonly Path[] {
     // Nodes that have left an overlay, or that the managers consider down, are not faults.
-    for (const [key, { path }] of this.#doubts)
-      if (!isCurrent(path, overlays)) this.#doubts.delete(key);
+    for (const [key, { path }] of this.#suspects)
+      if (!isCurrent(path, overlays)) this.#suspects.delete(key);
     const chosen = new Map<string, Path>();
-    for (const { path } of [...this.#doubts.values()].slice(0, DOUBTED_PER_ROUND))
+    for (const { path } of [...this.#suspects.values()].slice(0, SUSPECTS_PER_ROUND))
       chosen.set(keyOf(path), path);
     for (const nodeId of this.#neighbours(overlays, round)) {
       const shared = overlays.filter(({ peers }) => peers.has(nodeId));
@@ -78,39 +78,43 @@ export class PathWatch {
   /** Records the result of a round. Returns whether the path's state changed. */
   note(path: Path, { isAnswered, isWide, isHeard: isHeardNow }: PathAnswer): boolean {
     const key = keyOf(path);
-    const before = this.#doubts.get(key);
+    const before = this.#suspects.get(key);
     const state = before?.state ?? "whole";
     const now = !isAnswered ? "silent" : isWide ? "whole" : "narrow";
-    this.#doubts.delete(key);
+    this.#suspects.delete(key);
     const isHeard = isHeardNow || (before?.isHeard ?? false);
     const silences = isAnswered ? 0 : (before?.silences ?? 0) + 1;
     if (now === state) {
-      if (state !== "whole") this.#doubts.set(key, { path, state, isHeard, changes: 0, silences });
+      if (state !== "whole")
+        this.#suspects.set(key, { path, state, isHeard, changes: 0, silences });
       return false;
     }
     const changes = (before?.changes ?? 0) + 1;
     if ((isAnswered ? changes : silences) < ROUNDS) {
-      const isKnown = before !== undefined || this.#doubts.size < DOUBTED_MAX;
-      if (isKnown) this.#doubts.set(key, { path, state, isHeard: isHeardNow, changes, silences });
+      const isKnown = before !== undefined || this.#suspects.size < SUSPECTS_MAX;
+      if (isKnown) this.#suspects.set(key, { path, state, isHeard: isHeardNow, changes, silences });
       return false;
     }
-    if (now !== "whole") this.#doubts.set(key, { path, state: now, isHeard, changes: 0, silences });
+    if (now !== "whole")
+      this.#suspects.set(key, { path, state: now, isHeard, changes: 0, silences });
     return true;
   }
 
   in(state: Exclude<PathState, "whole">): readonly Path[] {
-    return [...this.#doubts.values()].filter((one) => one.state === state).map(({ path }) => path);
+    return [...this.#suspects.values()]
+      .filter((one) => one.state === state)
+      .map(({ path }) => path);
   }
 
   /** Whether the path was silent in each of its last {@link ROUNDS} rounds. */
   isLongSilent(path: Path): boolean {
-    return (this.#doubts.get(keyOf(path))?.silences ?? 0) >= ROUNDS;
+    return (this.#suspects.get(keyOf(path))?.silences ?? 0) >= ROUNDS;
   }
 
   /** The unresponsive nodes, for the managers. Changes only when several rounds agree. */
   silentPeers(): readonly SilentPeer[] {
     const heard = new Map<string, boolean>();
-    for (const { state, path, isHeard } of this.#doubts.values())
+    for (const { state, path, isHeard } of this.#suspects.values())
       if (state === "silent") heard.set(path.nodeId, (heard.get(path.nodeId) ?? false) || isHeard);
     return [...heard]
       .map(([nodeId, is]) => ({ nodeId, heard: is }))

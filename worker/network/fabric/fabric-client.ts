@@ -10,7 +10,7 @@ import { messageOf, unavailable } from "../../../lib/errors.ts";
 import { FABRIC_NODE_FLAGS } from "../../../contract/node-flags.ts";
 import { buildVersion } from "../../../lib/version.ts";
 import { namespaceOf } from "../../runtime/proc.ts";
-import { Detached } from "../keeper.ts";
+import { Detached } from "../pause-process.ts";
 import { isSystemdSocket, linkDriver, unlinkDriver } from "./driver-socket.ts";
 import {
   CALL_PREFIX,

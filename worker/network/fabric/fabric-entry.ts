@@ -11,7 +11,7 @@ import { every, systemClock as clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import { LOG_FILE_CHECK_MS, rotateLogFile } from "../../../lib/log-file.ts";
 import { openLog } from "../../../lib/log.ts";
-import { errorsFileOf } from "../keeper.ts";
+import { errorsFileOf } from "../pause-process.ts";
 import { systemRandom as random } from "../../../lib/random.ts";
 import { SystemdWatchdog } from "../../../lib/systemd-watchdog.ts";
 import { ENGINE_MAX_MS } from "./driver.ts";
@@ -106,7 +106,7 @@ function exitWhenDone(): void {
     void fabric.driver.settled().then(() => requests.open === 0 && process.exit(0));
 }
 
-/** A missing directory means the node is gone. If the keeper is gone, the next process creates a new fabric. */
+/** A missing directory means the node is gone. If the pause process is gone, the next process creates a new fabric. */
 async function exitIfUnneeded(): Promise<void> {
   // A waiting swarmd may still be setting up its first overlay, and will stop this process itself.
   const isQuiet = (): boolean =>

@@ -67,7 +67,7 @@ export async function openFabricProcess(
     run,
     version: buildVersion(),
     namespace: fabric.file,
-    keeper: fabric.keeper,
+    keeper: fabric.pausePid,
     userNamespace,
   };
   const calls: FabricCalls = {

@@ -13,7 +13,7 @@ export class Fabric {
   readonly enter: readonly string[];
   readonly sockets: NamespaceSockets;
   /** See {@link Greeting.keeper}. */
-  readonly keeper: number;
+  readonly pausePid: number;
   readonly #descriptor: number;
   #probeSocket: Promise<Datagrams> | undefined;
 
@@ -23,7 +23,7 @@ export class Fabric {
     this.file = userNamespace === 0 ? `/proc/${process.pid}/fd/${this.#descriptor}` : namespace;
     this.enter = enterNetwork(this.file, userNamespace);
     this.sockets = new NamespaceSockets(this.enter, clock);
-    this.keeper = keeper;
+    this.pausePid = keeper;
   }
 
   /** Whether the process that has sent `greeting` serves this fabric. */

@@ -4,7 +4,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { tryOr } from "../../../lib/errno.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import { bootId, isAlive, signalProcess, type ProcessStat } from "../../runtime/proc.ts";
-import { findKeeper, startKeeper } from "../keeper.ts";
+import { findPauseProcess, startPauseProcess } from "../pause-process.ts";
 import { FABRIC_END, isTaskLink, isVxlan, TUNNEL } from "../kernel/names.ts";
 import { enterNetwork, runScript, withInput } from "./run-script.ts";
 
@@ -48,19 +48,19 @@ export class FabricNamespace {
   readonly enter: readonly string[];
   /** Differs from that of any earlier fabric, even across reboots. */
   readonly identity: string;
-  readonly #keeper: ProcessStat | undefined;
+  readonly #pauseProcess: ProcessStat | undefined;
 
   /** The fabric that exists, or else a new one. Throws `unavailable` if there can be none. */
   static async open(
     { dir, file, userNamespace }: FabricNamespaceOptions,
     clock: Clock,
   ): Promise<FabricNamespace> {
-    const keeper = file === "" ? await keeperOf(dir, userNamespace, clock) : undefined;
-    if (!keeper && !isNamespace(file))
+    const pauseProcess = file === "" ? await pauseProcessOf(dir, userNamespace, clock) : undefined;
+    if (!pauseProcess && !isNamespace(file))
       await runScript([], `rm -f ${file}; ip netns add ${basename(file)}`);
     const fabric = new FabricNamespace(
-      keeper ? `/proc/${keeper.pid}/ns/net` : file,
-      keeper,
+      pauseProcess ? `/proc/${pauseProcess.pid}/ns/net` : file,
+      pauseProcess,
       userNamespace,
     );
     const write = (settings: object): string =>
@@ -72,22 +72,24 @@ export class FabricNamespace {
     return fabric;
   }
 
-  private constructor(file: string, keeper: ProcessStat | undefined, userNamespace: number) {
+  private constructor(file: string, pauseProcess: ProcessStat | undefined, userNamespace: number) {
     this.file = file;
-    this.#keeper = keeper;
+    this.#pauseProcess = pauseProcess;
     this.enter = enterNetwork(file, userNamespace);
-    this.identity = `${bootId()} ${statSync(file).ino} ${keeper?.startTime ?? 0}`;
+    this.identity = `${bootId()} ${statSync(file).ino} ${pauseProcess?.startTime ?? 0}`;
   }
 
   /** Id of the process that keeps it; 0 if it is mounted. */
-  get keeper(): number {
-    return this.#keeper?.pid ?? 0;
+  get pausePid(): number {
+    return this.#pauseProcess?.pid ?? 0;
   }
 
-  /** False once its keeper has been killed, or it has been unmounted. */
+  /** False once its pause process has been killed, or it has been unmounted. */
   get isKept(): boolean {
-    const keeper = this.#keeper;
-    return keeper ? isAlive(keeper.pid, keeper.startTime) : isNamespace(this.file);
+    const pauseProcess = this.#pauseProcess;
+    return pauseProcess
+      ? isAlive(pauseProcess.pid, pauseProcess.startTime)
+      : isNamespace(this.file);
   }
 
   /** The names of its interfaces. */
@@ -113,16 +115,21 @@ export class FabricNamespace {
     const isOwn = (name: string): boolean =>
       isVxlan(name) || isTaskLink(name) || name === FABRIC_END.device || name === TUNNEL;
     await this.deleteLinks((await this.links()).filter(isOwn));
-    if (this.#keeper) signalProcess(this.#keeper.pid, "SIGKILL");
+    if (this.#pauseProcess) signalProcess(this.#pauseProcess.pid, "SIGKILL");
     else await runScript([], `ip netns delete ${basename(this.file)}`);
   }
 }
 
-async function keeperOf(dir: string, userNamespace: number, clock: Clock): Promise<ProcessStat> {
+async function pauseProcessOf(
+  dir: string,
+  userNamespace: number,
+  clock: Clock,
+): Promise<ProcessStat> {
   const enter =
     userNamespace === 0 ? [] : enterNetwork(`/proc/${userNamespace}/ns/net`, userNamespace);
   const unshare = [...enter, "unshare", "--net", "--"];
-  const keeper = (await findKeeper(dir)) ?? (await startKeeper(unshare, dir, clock, NEVER));
-  if (typeof keeper !== "string") return keeper;
-  throw unavailable(`no network namespace can be created: ${keeper}`);
+  const pauseProcess =
+    (await findPauseProcess(dir)) ?? (await startPauseProcess(unshare, dir, clock, NEVER));
+  if (typeof pauseProcess !== "string") return pauseProcess;
+  throw unavailable(`no network namespace can be created: ${pauseProcess}`);
 }

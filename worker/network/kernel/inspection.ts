@@ -74,7 +74,7 @@ export function plainPeersOf(all: OverlaysInUse): readonly string[] {
 
 export class Repairs {
   count = 0;
-  recent: Inspection["mendings"] = [];
+  recent: Inspection["recentRepairs"] = [];
 
   add(names: readonly string[], atMs: number): void {
     this.count += names.length;

@@ -102,7 +102,7 @@ export class KernelPlane implements DataPlane {
   readonly #host: HostParts;
   /** Undefined until an overlay is in use. */
   #parts: FabricParts | undefined;
-  readonly #turns = new SerialQueue({ what: "changes of the node's networks", max: WAITING_MAX });
+  readonly #queue = new SerialQueue({ what: "changes of the node's networks", max: WAITING_MAX });
   #state: State = "unread";
   /** Notified when the state changes. */
   readonly #changed = new Condition();
@@ -161,7 +161,7 @@ export class KernelPlane implements DataPlane {
 
   get counts(): NetworkCounts {
     const { size: portTroubles } = this.portTroubles;
-    return { ...this.#host.relayed.counts, mended: this.#repairs.count, portTroubles };
+    return { ...this.#host.relayed.counts, repaired: this.#repairs.count, portTroubles };
   }
 
   async describe(signal: AbortSignal, address?: string): Promise<NodeNetworking> {
@@ -174,7 +174,7 @@ export class KernelPlane implements DataPlane {
   }
 
   async follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
-    await this.#turns.run(() => this.#follow(maps, deltas));
+    await this.#queue.run(() => this.#follow(maps, deltas));
     await this.#untilApplied();
   }
 
@@ -197,7 +197,7 @@ export class KernelPlane implements DataPlane {
   hasPrivateEngine(): Promise<boolean> {
     const { isEnginePrivate } = this.#modules;
     if (!isEnginePrivate || this.#closing.signal.aborted) return Promise.resolve(false);
-    this.#isEnginePrivate ??= this.#turns.run(isEnginePrivate).catch(() => {
+    this.#isEnginePrivate ??= this.#queue.run(isEnginePrivate).catch(() => {
       this.#isEnginePrivate = undefined;
       return false;
     });
@@ -237,7 +237,7 @@ export class KernelPlane implements DataPlane {
   }
 
   inspect(kind: InspectionKind): Promise<Inspection> {
-    return this.#turns.run(async () => {
+    return this.#queue.run(async () => {
       const { inUse } = this.#copies;
       this.#endRests();
       if (kind === "routine" && !this.#closing.signal.aborted) await this.#reconcile();
@@ -250,7 +250,7 @@ export class KernelPlane implements DataPlane {
         await sleep(this.#modules.clock, LOST_AFTER_MS + 1, NEVER);
         await this.#checkTasks();
       }
-      const history = { failure: this.#failures.join("; "), mendings: this.#repairs.recent };
+      const history = { failure: this.#failures.join("; "), recentRepairs: this.#repairs.recent };
       const hosts = this.#parts ? await readHosts(this.#parts, this.#modules) : [];
       return { ...history, lacks: "", found, left, hosts, lostTasks: this.lostTasks.all };
     });
@@ -267,12 +267,12 @@ export class KernelPlane implements DataPlane {
     const { client, outside } = this.#modules;
     if (task.spec?.runtime !== "process" && client.driverRefusal !== "")
       throw failedPrecondition(client.driverRefusal);
-    const { file: fabric, keeper } = parts.fabric;
+    const { file: fabric, pausePid } = parts.fabric;
     const mtuOf = (overlay: LocalOverlay): number => parts.devices.mtuOf(overlay);
     const interfaces = taskInterfaces(task, maps, { nodeId: this.#options.nodeId, fabric, mtuOf });
     const servers = workloadOf(task.spec)?.dnsConfig?.nameservers ?? [];
     if (servers.length > 0) await client.call("resolvers", { taskId: task.id, servers });
-    return { interfaces, nodePorts: [], ...(outside && { namespace: keeper }) };
+    return { interfaces, nodePorts: [], ...(outside && { namespace: pausePid }) };
   }
 
   async beforeStop({ spec, networks }: Task, signal: AbortSignal): Promise<void> {
@@ -283,7 +283,7 @@ export class KernelPlane implements DataPlane {
   }
 
   clear(): Promise<void> {
-    return this.#turns.run(async () => {
+    return this.#queue.run(async () => {
       this.#copies.clear();
       await this.#removeAll();
       await this.setHostModePorts([]);
@@ -294,7 +294,7 @@ export class KernelPlane implements DataPlane {
     this.#closing.abort();
     this.#changed.notifyAll();
     this.#cancelTimer();
-    await this.#turns.settled();
+    await this.#queue.settled();
     await this.#host.input?.stop();
     this.#endHelpers();
     await this.#modules.claim.release();
@@ -483,7 +483,7 @@ export class KernelPlane implements DataPlane {
     const { signal } = this.#closing;
     if (signal.aborted) return;
     this.#cancelTimer = this.#modules.clock.after(ms, () => {
-      void this.#turns.run(() => (signal.aborted ? Promise.resolve() : this.#reconcile()));
+      void this.#queue.run(() => (signal.aborted ? Promise.resolve() : this.#reconcile()));
     });
   }
 }

@@ -10,7 +10,7 @@ import type { HeldClients } from "../proxy/held-clients.ts";
 import { ownSockets, type PortSockets } from "../proxy/port-sockets.ts";
 import type { PublishedPort, Target } from "../proxy/published-ports.ts";
 import { ServedPorts, type ServedPortsModules } from "../proxy/served-ports.ts";
-import { turnsOf } from "../turns.ts";
+import { weightedTasks } from "../weighted-tasks.ts";
 import type { Difference } from "./difference.ts";
 import type { LocalOverlay } from "./local-overlay.ts";
 import { portBackend, servingTasks } from "./nft/spreads.ts";
@@ -116,7 +116,7 @@ function relayedPorts(
   const serving = servingTasks(overlay);
   const addressesOf = addressFinder(() => interfaces);
   return services.flatMap((service) => {
-    const tasks = turnsOf(service, serving.get(service.serviceId) ?? []).filter(
+    const tasks = weightedTasks(service, serving.get(service.serviceId) ?? []).filter(
       ({ nodeId }) => !leadsToOwnOnly(service) || nodeId === overlay.nodeId,
     );
     return service.ports.flatMap((port): readonly PublishedPort[] => {

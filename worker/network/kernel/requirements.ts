@@ -13,7 +13,7 @@ const PROGRAMS = ["ip", "bridge", "nft", "conntrack", "nsenter", "unshare"];
 const CAP_NET_ADMIN = 12n;
 
 /** Contains every kind of rule that the real table uses. */
-const TRIAL_RULES: RuleParts = new Map([
+const TEST_RULES: RuleParts = new Map([
   [
     "",
     {
@@ -34,7 +34,7 @@ const TRIAL_RULES: RuleParts = new Map([
 ]);
 
 /** Tried one after the other in a temporary network namespace. */
-const TRIALS = [
+const FEATURE_TESTS = [
   {
     command: "ip link add trial0 type veth peer name trial2",
     lacks: "the kernel has no virtual Ethernet interfaces: load the module with `modprobe veth`",
@@ -51,7 +51,7 @@ const TRIALS = [
 ] as const;
 
 /** Input for `nft` that loads the host's table, and then the fabric's in its place. */
-function trialOf(rules: RuleParts, family: Family): string {
+function testScriptOf(rules: RuleParts, family: Family): string {
   const commands = [
     ...planTable(HOST_TABLE, new Map(), family),
     ...planTable(FABRIC_TABLE, rules, family),
@@ -72,15 +72,15 @@ export async function missingRequirement(tools: Tools): Promise<string> {
   const missing = await missingPrograms(tools);
   if (missing !== "") return missing;
   // Each command that succeeds prints one line, so the length of the output tells which one failed.
-  const steps = ["echo", ...TRIALS.map(({ command }) => `${command} && echo`)].join(" && ");
+  const steps = ["echo", ...FEATURE_TESTS.map(({ command }) => `${command} && echo`)].join(" && ");
   const tried = await tools.try(
     "unshare",
     ["--net", "--", "/bin/sh", "-c", steps],
-    trialOf(TRIAL_RULES, IPV4),
+    testScriptOf(TEST_RULES, IPV4),
   );
   if (tried.failure === null) return "";
   const lacks =
-    TRIALS[tried.out.length - 1]?.lacks ??
+    FEATURE_TESTS[tried.out.length - 1]?.lacks ??
     "swarmd is not allowed to create network namespaces: run it as root, with CAP_SYS_ADMIN";
   return `${lacks} (${tried.failure.split("\n")[0]})`;
 }
@@ -91,8 +91,8 @@ const IPV6_SWITCH = "/proc/sys/net/ipv6/conf/all/disable_ipv6";
 /** The IP versions available for overlays on this node, assuming that {@link missingRequirement} passes. */
 export async function supportedFamilies(tools: Tools): Promise<readonly Family[]> {
   if (!existsSync(IPV6_SWITCH) || readFileSync(IPV6_SWITCH, "utf8").trim() !== "0") return [IPV4];
-  const trial = ["--net", "--", "nft", "-f", "-"];
-  const { failure } = await tools.try("unshare", trial, trialOf(new Map(), IPV6));
+  const args = ["--net", "--", "nft", "-f", "-"];
+  const { failure } = await tools.try("unshare", args, testScriptOf(new Map(), IPV6));
   return failure === null ? [IPV4, IPV6] : [IPV4];
 }
 

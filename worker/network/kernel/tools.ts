@@ -37,7 +37,7 @@ export class Tools {
   /** Command prefix for running in the same namespaces as these programs. */
   readonly enter: readonly string[];
   readonly #clock: Clock;
-  readonly #turns = new SerialQueue({ what: "programs", max: WAITING_MAX });
+  readonly #queue = new SerialQueue({ what: "programs", max: WAITING_MAX });
   #shell: ChildProcessWithoutNullStreams | undefined;
   #stdout: string[] = [];
   #stderr: string[] = [];
@@ -51,7 +51,7 @@ export class Tools {
 
   /** Throws only if the program hangs, or cannot be started at all. */
   try(program: string, args: readonly string[], input: string = ""): Promise<ToolResult> {
-    return this.#turns.run(() => this.#run(program, args, input));
+    return this.#queue.run(() => this.#run(program, args, input));
   }
 
   /** Returns the program's output, or throws `unavailable` with the reason if it failed. */

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import type { BaseModules } from "../../../lib/base-modules.ts";
 import { BoundedMap } from "../../../lib/bounded-map.ts";
 import { answer } from "./core/answer.ts";
-import type { Asker, Directory } from "./core/directory.ts";
+import type { DnsClient, Directory } from "./core/directory.ts";
 import {
   addressResponse,
   emptyResponse,
@@ -42,7 +42,7 @@ const RESOLV_CONF = "/etc/resolv.conf";
 /** Maximum remembered senders that are not tasks. They include the other nodes, which probe each other this way. */
 const HEARD_MAX = 10_000;
 
-function isOnOverlay({ overlays }: Asker, address: string): boolean {
+function isOnOverlay({ overlays }: DnsClient, address: string): boolean {
   return overlays.some((names) => !names.network.ingress && names.contains(address));
 }
 
@@ -81,19 +81,19 @@ export class OverlayNameServer {
     if (typeof question === "number") return emptyResponse(query, question);
     const addresses = containers.addressesOf(address);
     const isContainer = addresses.length > 0;
-    const asker = isContainer ? directory.container(addresses) : directory.asker(address);
-    if (!asker) {
+    const client = isContainer ? directory.container(addresses) : directory.client(address);
+    if (!client) {
       this.#heard.set(address, clock.monotonic());
       return emptyResponse(query, Rcode.REFUSED, question);
     }
-    const found = answer(asker, question);
+    const found = answer(client, question);
     if (found.kind === "addresses")
       return addressResponse(query, question, found.addresses, { isStream, random });
     if (found.kind === "name") return nameResponse(query, question, found.name);
-    if (found.kind === "none" || (asker.isInternal && this.#resolversOf(asker).length === 0))
+    if (found.kind === "none" || (client.isInternal && this.#resolversOf(client).length === 0))
       return emptyResponse(query, Rcode.NO_SUCH_NAME, question);
     const forwarded = { query, question, client: address, isStream };
-    if (!isContainer || asker.isInternal) return this.#forward(asker, forwarded, signal);
+    if (!isContainer || client.isInternal) return this.#forward(client, forwarded, signal);
     return this.#forwarder.forward(
       forwarded,
       [{ address, port: DNS_PORT }],
@@ -103,24 +103,30 @@ export class OverlayNameServer {
   };
 
   /** The resolvers configured for a task. One that is only on internal overlays may use only those on them. */
-  #resolversOf(asker: Asker): readonly string[] {
+  #resolversOf(client: DnsClient): readonly string[] {
     return this.#modules
-      .nameserversOf(asker.taskId)
-      .filter((server) => isIP(server) !== 0 && (!asker.isInternal || isOnOverlay(asker, server)));
+      .nameserversOf(client.taskId)
+      .filter(
+        (server) => isIP(server) !== 0 && (!client.isInternal || isOnOverlay(client, server)),
+      );
   }
 
-  async #forward(asker: Asker, forwarded: ForwardedQuery, signal: AbortSignal): Promise<Buffer> {
+  async #forward(
+    client: DnsClient,
+    forwarded: ForwardedQuery,
+    signal: AbortSignal,
+  ): Promise<Buffer> {
     const { askOnOverlay = askDirectly } = this.#modules;
-    const given = this.#resolversOf(asker);
+    const given = this.#resolversOf(client);
     // The kernel translates virtual addresses only for tasks, not for what the node itself sends.
     const direct = given.flatMap(
-      (server) => asker.overlays.map((names) => names.tasksBehind(server)).find(Boolean) ?? server,
+      (server) => client.overlays.map((names) => names.tasksBehind(server)).find(Boolean) ?? server,
     );
     const servers = given.length > 0 ? direct : await this.#nodeResolvers.addresses();
     // Forwarding back to the asking task would cause a loop.
     const others = servers.filter((address) => address !== forwarded.client);
     const resolvers = others.map((address) => ({ address, port: this.#resolverPort }));
-    const isInside = (address: string): boolean => given.length > 0 && isOnOverlay(asker, address);
+    const isInside = (address: string): boolean => given.length > 0 && isOnOverlay(client, address);
     const ask: AskResolver = (query, resolver, ...rest) =>
       (isInside(resolver.address) ? askOnOverlay : askDirectly)(query, resolver, ...rest);
     return this.#forwarder.forward(forwarded, resolvers, ask, signal);

@@ -67,7 +67,7 @@ export class ProxyPlane implements DataPlane {
   }
 
   get counts(): NetworkCounts {
-    return { ...this.#ports.counts, mended: 0, portTroubles: this.portTroubles.size };
+    return { ...this.#ports.counts, repaired: 0, portTroubles: this.portTroubles.size };
   }
 
   describe(): Promise<NodeNetworking> {

@@ -15,7 +15,7 @@ import { assignBuckets } from "../client-buckets.ts";
 import { headerOf, isSticky, leadsToOwnOnly } from "../client-policy.ts";
 import type { Overlay } from "../overlays.ts";
 import { addressFinder, type NodeInterfaces } from "../port-addresses.ts";
-import { turnsOf } from "../turns.ts";
+import { weightedTasks } from "../weighted-tasks.ts";
 
 /** Address of a task for the connections to a published port. */
 export interface Target {
@@ -45,7 +45,7 @@ export interface PublishedPort {
   readonly header: ClientPolicyProxyProtocol;
   /**
    * Whether the client's address decides: there is a target for each of its buckets (client-buckets.ts). Otherwise
-   * the targets get connections in turn, and each may have several turns.
+   * the targets get connections in turn, and one with a higher weight is listed several times.
    */
   readonly isSticky: boolean;
   /** Clients wait while there is no target. */
@@ -77,7 +77,7 @@ export function publishedPorts(
   for (const service of ingress.services.values()) {
     const { serviceId, ports: published } = service;
     const isOwnOnly = leadsToOwnOnly(service);
-    const tasks = turnsOf(service, serving.get(serviceId) ?? []).filter(
+    const tasks = weightedTasks(service, serving.get(serviceId) ?? []).filter(
       (task) => !isOwnOnly || task.nodeId === nodeId,
     );
     for (const config of published) {

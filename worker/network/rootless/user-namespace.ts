@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Clock } from "../../../lib/clock.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { isAlive, signalProcess, textOf, type ProcessStat } from "../../runtime/proc.ts";
-import { Detached, findKeeper, startKeeper } from "../keeper.ts";
+import { Detached, findPauseProcess, startPauseProcess } from "../pause-process.ts";
 import type { Underlay } from "../kernel/devices/devices.ts";
 import { HOST_END, VXLAN_PREFIX } from "../kernel/names.ts";
 
@@ -45,9 +45,9 @@ function tunRefusal(): string {
   }
 }
 
-/** Command prefix for running in the user and network namespaces of `keeper`, as their root. */
-export function enterKeeper(keeper: number): readonly string[] {
-  return ["nsenter", `--target=${keeper}`, "--user", "--net", "--preserve-credentials", "--"];
+/** Command prefix for running in the user and network namespaces of `pausePid`, as their root. */
+export function enterPauseProcess(pausePid: number): readonly string[] {
+  return ["nsenter", `--target=${pausePid}`, "--user", "--net", "--preserve-credentials", "--"];
 }
 
 export interface UplinkOptions {
@@ -63,13 +63,13 @@ export interface UplinkOptions {
 export class UserNamespace {
   /** A process in the namespace. */
   readonly pid: number;
-  readonly #keeper: ProcessStat;
+  readonly #pauseProcess: ProcessStat;
   readonly #dir: string;
   readonly #clock: Clock;
 
-  constructor(keeper: ProcessStat, dir: string, clock: Clock) {
-    this.#keeper = keeper;
-    this.pid = keeper.pid;
+  constructor(pauseProcess: ProcessStat, dir: string, clock: Clock) {
+    this.#pauseProcess = pauseProcess;
+    this.pid = pauseProcess.pid;
     this.#dir = dir;
     this.#clock = clock;
   }
@@ -79,13 +79,13 @@ export class UserNamespace {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const lacks = tunRefusal();
     if (lacks !== "") throw failedPrecondition(lacks);
-    const keeper = (await findKeeper(dir)) ?? (await keep(dir, clock, signal));
-    return new UserNamespace(keeper, dir, clock);
+    const pauseProcess = (await findPauseProcess(dir)) ?? (await keep(dir, clock, signal));
+    return new UserNamespace(pauseProcess, dir, clock);
   }
 
   /** Command prefix for running in the namespace, as its root. */
   get enter(): readonly string[] {
-    return enterKeeper(this.pid);
+    return enterPauseProcess(this.pid);
   }
 
   /** Whether the uplink exists: it disappears when its program exits. */
@@ -135,7 +135,7 @@ export class UserNamespace {
   /** Destroys the namespace and everything in it except processes. */
   close(): void {
     this.#disconnect();
-    if (isAlive(this.pid, this.#keeper.startTime)) signalProcess(this.pid, "SIGKILL");
+    if (isAlive(this.pid, this.#pauseProcess.startTime)) signalProcess(this.pid, "SIGKILL");
   }
 
   /** The argument that identifies the uplink's command line. */
@@ -162,13 +162,13 @@ export class UserNamespace {
 
 /** Ends the namespace that an earlier swarmd has left, if any. */
 export async function closeUserNamespace(dir: string, clock: Clock): Promise<void> {
-  const keeper = await findKeeper(dir);
-  if (keeper) new UserNamespace(keeper, dir, clock).close();
+  const pauseProcess = await findPauseProcess(dir);
+  if (pauseProcess) new UserNamespace(pauseProcess, dir, clock).close();
 }
 
 async function keep(dir: string, clock: Clock, signal: AbortSignal): Promise<ProcessStat> {
   const unshare = ["unshare", "--user", "--map-root-user", "--net", "--"];
-  const keeper = await startKeeper(unshare, dir, clock, signal);
-  if (typeof keeper !== "string") return keeper;
-  throw failedPrecondition(userNamespaceRefusal(keeper));
+  const pauseProcess = await startPauseProcess(unshare, dir, clock, signal);
+  if (typeof pauseProcess !== "string") return pauseProcess;
+  throw failedPrecondition(userNamespaceRefusal(pauseProcess));
 }

@@ -3,7 +3,7 @@ import { onAbort } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { afterAwake } from "../../../lib/stalls.ts";
-import type { ProbePlan, ProbeResult } from "./verdict.ts";
+import type { ProbePlan, ProbeResult } from "./probe-state.ts";
 
 const HOST = "127.0.0.1";
 /** Bytes of a response that are read. Closing earlier would fill the server's log with errors. */

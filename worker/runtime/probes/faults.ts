@@ -1,4 +1,4 @@
-/** The probes that the node could not run the last time. Their tasks keep a verdict that may be outdated. */
+/** The probes that the node could not run the last time. Their tasks keep a probe state that may be outdated. */
 export class ProbeFaults {
   readonly #details = new Map<object, string>();
   readonly #listeners = new Set<() => void>();

@@ -3,7 +3,7 @@ import { effectiveContainers } from "../../../model/containers.ts";
 import { isAvailable } from "../../../model/task-state.ts";
 import { PortProtocol, type Task } from "../../../proto/generated.ts";
 import { listenedPorts, type TableSocket } from "../listened-ports.ts";
-import type { ProbeResult } from "./verdict.ts";
+import type { ProbeResult } from "./probe-state.ts";
 
 /** Whether the task can have firewall rules that lead its clients to a loopback address, as a service mesh has. */
 function mayRedirect({ spec }: Task): boolean {

@@ -17,13 +17,13 @@ import type { ProbeFaults } from "./faults.ts";
 import { LoopbackCheck } from "./loopback-check.ts";
 import type { Prober, TaskProber } from "./prober.ts";
 import {
-  nextVerdict,
+  nextProbeState,
   PASSING,
   planProbe,
   type ProbePlan,
   type ProbeResult,
-  type Verdict,
-} from "./verdict.ts";
+  type ProbeState,
+} from "./probe-state.ts";
 
 /** Interval of a readiness probe until it first passes. */
 const START_INTERVAL_MS = 1_000;
@@ -47,7 +47,7 @@ export class ProbedController implements TaskController {
   readonly #readiness: ProbePlan | undefined;
   readonly #liveness: ProbePlan | undefined;
   readonly #loopback: LoopbackCheck;
-  #ready: Verdict;
+  #ready: ProbeState;
   #live = PASSING;
   /** Monotonic time at which the liveness probe's start period ends. */
   #liveFromMs: number | undefined;
@@ -61,7 +61,7 @@ export class ProbedController implements TaskController {
     this.#readiness = readiness ? planProbe("readiness", readiness) : undefined;
     this.#liveness = liveness ? planProbe("liveness", liveness) : undefined;
     this.#loopback = new LoopbackCheck(task);
-    // The verdict from before a restart of swarmd.
+    // The probe state from before a restart of swarmd.
     this.#ready = { ...PASSING, failure: readiness ? notReadyReason(task) : "" };
     this.#prober = modules.prober.of(async (signal) => {
       const location = await inner.taskAccess().locate?.(signal);
@@ -183,7 +183,7 @@ export class ProbedController implements TaskController {
       if (result.kind === "passed") break;
       // A fault of the node is shown too, since it delays the start.
       const failure: ProbeResult = { kind: "failed", reason: result.reason + remark };
-      if (clock.monotonic() >= quietUntil) this.#ready = nextVerdict(this.#ready, failure, plan);
+      if (clock.monotonic() >= quietUntil) this.#ready = nextProbeState(this.#ready, failure, plan);
       await sleep(clock, START_INTERVAL_MS, signal);
     }
     this.#ready = PASSING;
@@ -199,7 +199,7 @@ export class ProbedController implements TaskController {
       if (reported !== this.#ready.failure) await this.#report(onFacts, signal);
       reported = this.#ready.failure;
       await this.#pause(plan, signal);
-      this.#ready = nextVerdict(this.#ready, await this.#probeReadiness(plan, signal), plan);
+      this.#ready = nextProbeState(this.#ready, await this.#probeReadiness(plan, signal), plan);
     }
   }
 
@@ -211,7 +211,7 @@ export class ProbedController implements TaskController {
       const result = await this.#probe(plan, signal);
       if (result.kind === "passed") this.#liveFromMs = -Infinity;
       else if (clock.monotonic() < this.#liveFromMs || !(await this.#canAnswer(signal))) continue;
-      this.#live = nextVerdict(this.#live, result, plan);
+      this.#live = nextProbeState(this.#live, result, plan);
     }
     return null;
   }

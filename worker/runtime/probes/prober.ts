@@ -10,7 +10,7 @@ import type { NetworkLocation } from "../task-access.ts";
 import { exchange, REFUSED } from "./exchange.ts";
 import { findOwnListener, type OwnListener } from "./own-listener.ts";
 import { closeSpares, openSpares, socketOf, type SpareSocket } from "./spare-sockets.ts";
-import type { ProbePlan, ProbeResult } from "./verdict.ts";
+import type { ProbePlan, ProbeResult } from "./probe-state.ts";
 
 /** Spare sockets of one task, and of all. They also take at most a quarter of swarmd's file descriptors. */
 const TASK_SPARES_MAX = 128;

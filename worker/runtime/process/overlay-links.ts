@@ -13,7 +13,7 @@ import {
   namesSide,
 } from "../../network/fabric/task-commands.ts";
 import { macOf } from "../../network/kernel/names.ts";
-import { enterKeeper } from "../../network/rootless/user-namespace.ts";
+import { enterPauseProcess } from "../../network/rootless/user-namespace.ts";
 import { textOf } from "../proc.ts";
 import type { TaskInterface } from "../runtime.ts";
 
@@ -76,17 +76,17 @@ export function joinScript(
 
 /**
  * Removes the links into a namespace that cannot be entered any more, from the fabric of a rootless node.
- * @param keeper a process in the fabric
+ * @param pausePid a process in the fabric
  */
-export async function removeLinks(namespace: string, keeper: number): Promise<void> {
+export async function removeLinks(namespace: string, pausePid: number): Promise<void> {
   const own = (): readonly string[] =>
-    [...textOf(`/proc/${keeper}/net/dev`).matchAll(/^\s*(\S+):/gm)]
+    [...textOf(`/proc/${pausePid}/net/dev`).matchAll(/^\s*(\S+):/gm)]
       .map(([, name = ""]) => name)
       .filter((name) => name.includes(`${digitsOf(namespace)}-`));
   const lines = own().map((link) => `link del ${link}`);
   if (lines.length === 0) return;
   try {
-    await runScript(enterKeeper(keeper), withInput("ip -force -batch -", lines));
+    await runScript(enterPauseProcess(pausePid), withInput("ip -force -batch -", lines));
   } catch (cause) {
     // The kernel may have deleted the links first.
     const left = own().join(", ");

@@ -196,8 +196,8 @@ export class ProcessController implements TaskController {
     const { table, ports, covers } = this.#modules;
     covers.add(this.#task.id);
     ports.maintain(this.#task.id, () => table.pid(this.#task.id));
-    const verdict = await this.#health("healthy", ["unhealthy"], signal);
-    const sick = verdict?.status === "unhealthy" ? unhealthy(verdict) : "";
+    const result = await this.#health("healthy", ["unhealthy"], signal);
+    const sick = result?.status === "unhealthy" ? unhealthy(result) : "";
     if (sick) {
       await beforeStop?.(sick);
       await this.shutdown(signal);
@@ -294,13 +294,13 @@ export class ProcessController implements TaskController {
     throwIfNeverRan(table.end(this.#task.id));
     const facts = toHealthCheck(processSpec(this.#task).healthcheck) && (await this.facts());
     if (facts) await onFacts?.(facts);
-    const verdict = await this.#health("starting", ["healthy", "unhealthy"], signal);
-    if (verdict?.status === "unhealthy") {
+    const result = await this.#health("starting", ["healthy", "unhealthy"], signal);
+    if (result?.status === "unhealthy") {
       await this.shutdown(signal);
-      throw failedPrecondition(unhealthy(verdict));
+      throw failedPrecondition(unhealthy(result));
     }
     const end = table.end(this.#task.id);
-    if (verdict === null && end && end.code !== 0)
+    if (result === null && end && end.code !== 0)
       throw failedPrecondition(`task: non-zero exit (${end.code})`);
   }
 

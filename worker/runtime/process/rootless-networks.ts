@@ -6,7 +6,7 @@ import { textOf } from "../proc.ts";
 import type { TaskInterface } from "../runtime.ts";
 import { coversIn, writeCovers, type Cover } from "./covers.ts";
 import { joinScript, removeLinks } from "./overlay-links.ts";
-import { enterKeeper } from "../../network/rootless/user-namespace.ts";
+import { enterPauseProcess } from "../../network/rootless/user-namespace.ts";
 import { processSpec } from "./process-plan.ts";
 import { quoted, type CommandLine } from "./sandbox.ts";
 
@@ -75,7 +75,10 @@ export class RootlessNetworks {
     const script = networkScript(writeCovers(dir, files, true));
     const making = ["/bin/sh", "-c", MAKE_NAMESPACES, "skep-make"];
     const joining = ["/bin/sh", "-c", script, "skep-network", connecting];
-    return { ...line, argv: [...enterKeeper(namespace), ...making, ...joining, ...line.argv] };
+    return {
+      ...line,
+      argv: [...enterPauseProcess(namespace), ...making, ...joining, ...line.argv],
+    };
   }
 
   /**
@@ -84,7 +87,7 @@ export class RootlessNetworks {
    */
   enter(taskId: string, pid: number): readonly string[] | undefined {
     if (this.path(taskId) === "") return undefined;
-    const user = `--user=/proc/${this.#keeperOf(taskId)}/ns/user`;
+    const user = `--user=/proc/${this.#pauseProcessOf(taskId)}/ns/user`;
     return [
       ...enter(user, `--net=/proc/${pid}/ns/net`, `--mount=/proc/${pid}/ns/mnt`),
       ...enter(`--user=/proc/${pid}/ns/user`),
@@ -97,7 +100,7 @@ export class RootlessNetworks {
 
   /** The task's mount namespace belongs to the user namespace of the node's overlays. */
   enterMounter(taskId: string): readonly string[] {
-    return [`--user=/proc/${this.#keeperOf(taskId)}/ns/user`, "--preserve-credentials"];
+    return [`--user=/proc/${this.#pauseProcessOf(taskId)}/ns/user`, "--preserve-credentials"];
   }
 
   /** A file that exists while the task has a network namespace of its own; empty if it uses the node's. */
@@ -112,7 +115,7 @@ export class RootlessNetworks {
 
   async leave(taskId: string): Promise<void> {
     if (this.path(taskId) !== "")
-      await removeLinks(join(this.#dir, taskId), this.#keeperOf(taskId));
+      await removeLinks(join(this.#dir, taskId), this.#pauseProcessOf(taskId));
   }
 
   async remove(taskId: string): Promise<void> {
@@ -121,7 +124,7 @@ export class RootlessNetworks {
   }
 
   /** A process in the fabric that the task is connected to. */
-  #keeperOf(taskId: string): number {
+  #pauseProcessOf(taskId: string): number {
     return Number(textOf(this.path(taskId)));
   }
 }

@@ -32,7 +32,7 @@ const ENDPOINT: Endpoint = {
 
 /** The reply to the task at {@link ASKER}: addresses, or the kind of answer. */
 function resolve({ directory }: KnownOverlays, name: string, type = "A"): string {
-  const asker = directory.asker(ASKER);
+  const asker = directory.client(ASKER);
   if (!asker) return "refused";
   const said = answer(asker, { name, type, end: 0, udpBytesMax: 512, hasEdns: false });
   return said.kind === "addresses" ? said.addresses.toSorted().join(" ") : said.kind;

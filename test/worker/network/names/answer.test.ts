@@ -53,7 +53,7 @@ function directoryOf(staged: readonly OverlayFixture[]): Directory {
 }
 
 function ask(directory: Directory, name: string, type = "A"): Answer {
-  const asker = directory.asker(ASKER);
+  const asker = directory.client(ASKER);
   assert(asker);
   const said = answer(asker, { name, type, end: 0, udpBytesMax: 512, hasEdns: false });
   return said.kind === "addresses" ? { ...said, addresses: said.addresses.toSorted() } : said;
@@ -169,7 +169,7 @@ describe("name resolution for a task", () => {
     back.task("a2", { nodeId, address: "10.0.2.9", names: ["shell"] });
     others.task("a3", { nodeId: "n2", address: "10.0.3.9", names: ["shell"] });
     others.task("a4", { nodeId, serviceId: "s", address: "10.0.3.8", names: ["shell"] });
-    const found = directoryOf([front, back, others]).asker("10.0.1.9")?.overlays ?? [];
+    const found = directoryOf([front, back, others]).client("10.0.1.9")?.overlays ?? [];
     assert.deepEqual(
       found.map(({ network }) => network.name),
       ["back", "front"],
@@ -182,7 +182,7 @@ describe("name resolution for a task", () => {
       overlay.task(name, { address: ASKER, names: [name, "0123abcd"], containerId: "0123abcd" });
       return overlay;
     });
-    assert.equal(directoryOf(staged).asker(ASKER)?.overlays.length, 2);
+    assert.equal(directoryOf(staged).client(ASKER)?.overlays.length, 2);
   });
 
   const OLD = "10.0.1.31";
@@ -223,9 +223,9 @@ describe("name resolution for a task", () => {
   it("identifies a task by each of its addresses, and by no others", () => {
     const directory = directoryOf(overlays());
     for (const address of [ASKER, "10.0.2.9", "10.0.0.9"])
-      assert.equal(directory.asker(address)?.taskId, "asker");
+      assert.equal(directory.client(address)?.taskId, "asker");
     for (const address of ["10.0.1.1", "10.0.1.2", "192.0.2.1"])
-      assert.equal(directory.asker(address), undefined);
+      assert.equal(directory.client(address), undefined);
   });
 
   it("searches non-internal networks first, then in name order", () => {
@@ -235,7 +235,7 @@ describe("name resolution for a task", () => {
       overlay.task("asker", { address: ASKER });
       return overlay;
     });
-    const asker = directoryOf(staged).asker(ASKER);
+    const asker = directoryOf(staged).client(ASKER);
     assert.deepEqual(
       asker?.overlays.map(({ network }) => network.name),
       ["b", "c", "a"],

@@ -5,7 +5,7 @@ import { PortProtocol, TaskState, type TaskSpec } from "../../../../proto/genera
 import type { TableSocket } from "../../../../worker/runtime/listened-ports.ts";
 import { ProbeFaults } from "../../../../worker/runtime/probes/faults.ts";
 import { ProbedController } from "../../../../worker/runtime/probes/probed-controller.ts";
-import type { ProbeResult } from "../../../../worker/runtime/probes/verdict.ts";
+import type { ProbeResult } from "../../../../worker/runtime/probes/probe-state.ts";
 import type { TaskController, TaskExit, TaskFacts } from "../../../../worker/runtime/runtime.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
 

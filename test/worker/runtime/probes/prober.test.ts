@@ -6,7 +6,7 @@ import { KNOWN_SOCKETS } from "../../../../lib/inherited-files.ts";
 import { make } from "../../../../proto/codec.ts";
 import { REFUSED } from "../../../../worker/runtime/probes/exchange.ts";
 import { Prober, type TaskProber } from "../../../../worker/runtime/probes/prober.ts";
-import { planProbe } from "../../../../worker/runtime/probes/verdict.ts";
+import { planProbe } from "../../../../worker/runtime/probes/probe-state.ts";
 import type { NetworkLocation } from "../../../../worker/runtime/task-access.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
 import { skipWhere } from "../../../skip-where.ts";

@@ -37,7 +37,7 @@ export interface InputPathModules extends Pick<BaseModules, "clock" | "log"> {
 export class InputPath implements Reconciler {
   readonly #modules: InputPathModules;
   readonly #tools: Tools;
-  readonly #turns = new SerialQueue({ what: "changes of published ports", max: WAITING_MAX });
+  readonly #queue = new SerialQueue({ what: "changes of published ports", max: WAITING_MAX });
   /** These two are undefined until the node has loaded its maps and its tasks. What an earlier run has set up stays meanwhile. */
   #hasIngress: boolean | undefined;
   #hostPorts: readonly PortConfig[] | undefined;
@@ -93,12 +93,12 @@ export class InputPath implements Reconciler {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelTimer();
-    await this.#turns.settled();
+    await this.#queue.settled();
     this.#tools.close();
   }
 
   #apply(): Promise<void> {
-    return this.#turns.run(async () => {
+    return this.#queue.run(async () => {
       const hasHostPorts = Boolean(this.#hostPorts?.length);
       try {
         await (this.#hasIngress || hasHostPorts ? this.#setUp() : this.#removeUnused());

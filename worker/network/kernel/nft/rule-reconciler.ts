@@ -193,15 +193,15 @@ export class RuleReconciler implements ComparingReconciler {
       return facts.get("chain trial") === "2 rules" ? "block" : "rule";
     } catch (error) {
       if (!isSwarmError(error, "unavailable")) throw error;
-      // The trial was refused. Single rules are slower, but work with every version.
+      // The feature test was refused. Single rules are slower, but work with every version.
       return "rule";
     }
   }
 
   /** The table that `commands` create in a temporary network namespace. */
   async #tryOut(commands: readonly string[]): Promise<TableFacts> {
-    const trial = ["--net", "--", "/bin/sh", "-c", `nft -f - && nft ${this.#list.join(" ")}`];
-    return readFacts(await this.#tools.run("unshare", trial, `${commands.join("\n")}\n`));
+    const args = ["--net", "--", "/bin/sh", "-c", `nft -f - && nft ${this.#list.join(" ")}`];
+    return readFacts(await this.#tools.run("unshare", args, `${commands.join("\n")}\n`));
   }
 
   async #load(parts: RuleParts): Promise<void> {

@@ -16,7 +16,7 @@ export interface Spread {
   readonly protocol: Protocol | null;
   /**
    * Whether the client's address decides: there is a backend for each of its buckets (client-buckets.ts). Otherwise
-   * the backends get connections in turn, and each may have several turns.
+   * the backends get connections in turn, and one with a higher weight is listed several times.
    */
   readonly isSticky: boolean;
   /** `10.0.1.5` or, for a published port, `10.0.0.5 . 80`. Empty if no task serves. */

@@ -9,7 +9,7 @@ import {
 import { assignBuckets } from "../../client-buckets.ts";
 import { headerOf, isSticky, leadsToOwnOnly } from "../../client-policy.ts";
 import { isClosedToOthers } from "../../port-addresses.ts";
-import { turnsOf } from "../../turns.ts";
+import { weightedTasks } from "../../weighted-tasks.ts";
 import { IPV4, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import { PROTOCOLS, type Protocol, type Spread } from "./rules.ts";
@@ -32,7 +32,7 @@ export function serviceSpread(
   serving: ReadonlyMap<string, readonly OverlayTask[]>,
   family: Family,
 ): Spread {
-  const tasks = turnsOf(service, serving.get(service.serviceId) ?? []);
+  const tasks = weightedTasks(service, serving.get(service.serviceId) ?? []);
   return spreadOf(overlay, service, null, tasks, (task) => family.of(task.address, task.ipv6));
 }
 
@@ -40,7 +40,7 @@ export function serviceSpread(
 export function* publishedPorts(overlay: LocalOverlay, family: Family): Iterable<KernelPort> {
   const serving = servingTasks(overlay);
   for (const service of overlay.map.services.values()) {
-    const all = turnsOf(service, serving.get(service.serviceId) ?? []);
+    const all = weightedTasks(service, serving.get(service.serviceId) ?? []);
     const tasks = leadsToOwnOnly(service)
       ? all.filter(({ nodeId }) => nodeId === overlay.nodeId)
       : all;

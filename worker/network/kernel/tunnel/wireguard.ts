@@ -5,7 +5,7 @@ import type { BaseModules } from "../../../../lib/base-modules.ts";
 import { messageOf, unavailable } from "../../../../lib/errors.ts";
 import type { NodeNetworking } from "../../../../proto/generated.ts";
 import { findMarked, signalProcess } from "../../../runtime/proc.ts";
-import { Detached } from "../../keeper.ts";
+import { Detached } from "../../pause-process.ts";
 import type { Switched } from "../local-overlay.ts";
 import { TUNNEL } from "../names.ts";
 import type { Tools } from "../tools.ts";

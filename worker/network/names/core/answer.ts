@@ -1,6 +1,6 @@
 import ipaddr from "ipaddr.js";
 import { ID_LENGTH } from "../../../../lib/ids.ts";
-import type { Asker } from "./directory.ts";
+import type { DnsClient } from "./directory.ts";
 import type { Question } from "./message.ts";
 
 export type Answer =
@@ -26,24 +26,24 @@ const SERVICE_LABELS = /^(?:_[^.]+\.)+/;
 const TASKS_BY_ID = new RegExp(`^tasks\\.[0-9a-z]{${ID_LENGTH}}$`);
 
 /**
- * Answers a question of `asker`. Names on our overlays are never forwarded to other name servers, whatever the
+ * Answers a question of `client`. Names on our overlays are never forwarded to other name servers, whatever the
  * type.
  */
-export function answer(asker: Asker, { name, type }: Question): Answer {
-  const { overlays } = asker;
+export function answer(client: DnsClient, { name, type }: Question): Answer {
+  const { overlays } = client;
   const reverse = REVERSE.exec(name);
   if (reverse) return reverseAnswer(overlays, reverse.slice(1, 5).map(Number), type);
   const [, digits] = REVERSE_IPV6.exec(name) ?? [];
   if (digits) return nameOf(overlays, ipv6Of(digits), type);
-  const addresses = addressesOf(asker, name);
+  const addresses = addressesOf(client, name);
   if (addresses) return { kind: "addresses", addresses: addresses.filter(isOfType(type)) };
   if (TASKS_BY_ID.test(name)) return { kind: "none" };
   const host = name.replace(SERVICE_LABELS, "");
-  return host !== name && addressesOf(asker, host) ? NO_DATA : { kind: "foreign" };
+  return host !== name && addressesOf(client, host) ? NO_DATA : { kind: "foreign" };
 }
 
 /** Looks up the exact name on each overlay, then names with a network name as their suffix. */
-function addressesOf({ overlays, taskId }: Asker, name: string): readonly string[] | undefined {
+function addressesOf({ overlays, taskId }: DnsClient, name: string): readonly string[] | undefined {
   for (const overlay of overlays) {
     const addresses = overlay.addressesOf(name, taskId);
     if (addresses) return addresses;
@@ -57,7 +57,7 @@ function addressesOf({ overlays, taskId }: Asker, name: string): readonly string
 }
 
 function reverseAnswer(
-  overlays: Asker["overlays"],
+  overlays: DnsClient["overlays"],
   reversed: readonly number[],
   type: string,
 ): Answer {
@@ -77,7 +77,7 @@ function isOfType(type: string): (address: string) => boolean {
   return () => type === "ANY";
 }
 
-function nameOf(overlays: Asker["overlays"], address: string, type: string): Answer {
+function nameOf(overlays: DnsClient["overlays"], address: string, type: string): Answer {
   for (const overlay of overlays) {
     const name = overlay.nameAt(address);
     if (name === undefined) continue;

@@ -4,7 +4,7 @@ import type { OverlayDelta, OverlayMaps } from "../../overlays.ts";
 import { OverlayNames } from "./overlay-names.ts";
 
 /** A task that sends queries, recognised by its address. */
-export interface Asker {
+export interface DnsClient {
   readonly taskId: string;
   /** The overlays that the task is on, in search order. */
   readonly overlays: readonly OverlayNames[];
@@ -39,7 +39,7 @@ export class Directory {
   }
 
   /** The task with an address, as the maps know it; undefined if no task has it. */
-  asker(address: string): Asker | undefined {
+  client(address: string): DnsClient | undefined {
     const task = this.taskAt(address);
     if (!task) return undefined;
     const overlays = [...this.#overlays.values()].filter((other) => other.hasSame(task));
@@ -51,7 +51,7 @@ export class Directory {
   }
 
   /** A container with these addresses. The maps need not know it yet. */
-  container(addresses: readonly string[]): Asker {
+  container(addresses: readonly string[]): DnsClient {
     const overlays = [...this.#overlays.values()].filter((names) =>
       addresses.some((address) => names.contains(address)),
     );

@@ -7,7 +7,7 @@ import type {
 } from "../../../../proto/generated.ts";
 import { IndexByKey } from "../../index-by-key.ts";
 import type { Overlay } from "../../overlays.ts";
-import { turnsOf } from "../../turns.ts";
+import { weightedTasks } from "../../weighted-tasks.ts";
 
 /** Prefix of a service's name for the addresses of its tasks, even if the service has a virtual IP. */
 const TASKS_PREFIX = "tasks.";
@@ -113,9 +113,9 @@ export class OverlayNames {
   /**
    * Addresses of a name, of both IP versions: undefined if it does not exist, empty if no task serves. The name of a
    * service takes precedence over aliases; an alias stands for all services that have it; the name of a task or
-   * container counts only if no service has an address for it. `askerId` is the task that asks.
+   * container counts only if no service has an address for it. `clientTaskId` is the task that asks.
    */
-  addressesOf(name: string, askerId = ""): readonly string[] | undefined {
+  addressesOf(name: string, clientTaskId = ""): readonly string[] | undefined {
     if (this.network.ingress) return undefined;
     const services = this.#servicesNamed(name);
     const served = merge(services.map((id) => this.#addressesOfService(id)));
@@ -124,7 +124,7 @@ export class OverlayNames {
       const owners = this.#servicesNamed(name.slice(TASKS_PREFIX.length));
       if (owners.length > 0) return merge(owners.map((id) => this.#addressesOfTasks(id)));
     }
-    const tasks = bearers(this.#tasksNamed(name), askerId);
+    const tasks = bearers(this.#tasksNamed(name), clientTaskId);
     if (tasks.length + services.length === 0) return undefined;
     return this.#addresses(tasks.map(({ taskId }) => taskId));
   }
@@ -151,7 +151,7 @@ export class OverlayNames {
     const tasks = this.#servingByService.ids(serviceId).flatMap((id) => this.#tasks.get(id) ?? []);
     // Tasks only answer on the proxy's network. With a cookie for affinity, it picks one of these for a new visitor, and a canary needs its share.
     const isForProxy = service && tasks.some(({ onlyAnswers }) => onlyAnswers);
-    const turns = isForProxy ? turnsOf(service, tasks) : tasks;
+    const turns = isForProxy ? weightedTasks(service, tasks) : tasks;
     const addresses = this.#addresses(turns.map(({ taskId }) => taskId));
     this.#serving.set(serviceId, addresses);
     return addresses;
@@ -190,15 +190,15 @@ export class OverlayNames {
  * does. Service tasks share a name only as a host name, like the old and the new task of a slot. It resolves to the
  * querying task, or else to the serving tasks, or else to those that are not being stopped.
  */
-function bearers(named: readonly OverlayTask[], askerId: string): readonly OverlayTask[] {
+function bearers(named: readonly OverlayTask[], clientTaskId: string): readonly OverlayTask[] {
   const tasks = named.filter(({ serviceId }) => serviceId !== "");
   const preferred = [
-    tasks.filter(({ taskId }) => taskId === askerId),
+    tasks.filter(({ taskId }) => taskId === clientTaskId),
     tasks.filter(({ serves }) => serves),
     tasks.filter(({ leaving }) => !leaving),
   ].find((some) => some.length > 0);
   const containers = named.filter(
-    ({ serviceId, stopped, taskId }) => serviceId === "" && (!stopped || taskId === askerId),
+    ({ serviceId, stopped, taskId }) => serviceId === "" && (!stopped || taskId === clientTaskId),
   );
   return [...(preferred ?? tasks), ...containers];
 }

@@ -19,7 +19,7 @@ const NONE: ReadonlyMap<string, OverlayTask> = new Map();
  * Keeps new connections away from unreachable nodes: their tasks count as not serving here, unless their service has no
  * other task. Each node decides for itself, so an isolated node does not affect the others' traffic. Pure.
  */
-export class Detours {
+export class UnreachableNodeFilter {
   readonly #nodeId: string;
   /** The tasks that were last avoided, by network id and task id. */
   #avoided = new Map<string, ReadonlyMap<string, OverlayTask>>();

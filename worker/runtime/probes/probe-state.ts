@@ -1,4 +1,4 @@
-/** Turns the results of single probes into a verdict. */
+/** Turns the results of single probes into the state of the probe: passing or failing. */
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import {
   parseProbeHeaders,
@@ -31,7 +31,7 @@ export type ProbeResult =
   | { readonly kind: "passed" }
   | { readonly kind: "failed" | "unknown"; readonly reason: string };
 
-export interface Verdict {
+export interface ProbeState {
   /** Empty while the task counts as passing. */
   readonly failure: string;
   /** Lengths of the current streak. One of them is 0. */
@@ -41,7 +41,7 @@ export interface Verdict {
   readonly needed: number;
 }
 
-export const PASSING: Verdict = { failure: "", passes: 0, failures: 0, needed: 1 };
+export const PASSING: ProbeState = { failure: "", passes: 0, failures: 0, needed: 1 };
 
 /** Applies the defaults. Throws `invalid` for a malformed target or header. */
 export function planProbe(kind: "readiness" | "liveness", probe: Probe): ProbePlan {
@@ -57,7 +57,11 @@ export function planProbe(kind: "readiness" | "liveness", probe: Probe): ProbePl
   };
 }
 
-export function nextVerdict(before: Verdict, result: ProbeResult, plan: ProbePlan): Verdict {
+export function nextProbeState(
+  before: ProbeState,
+  result: ProbeResult,
+  plan: ProbePlan,
+): ProbeState {
   if (result.kind === "unknown") return before;
   if (result.kind === "failed") {
     const failures = before.failures + 1;

@@ -13,11 +13,11 @@ const CHECK_MS = 10;
 const FAILURE_MAX = 300;
 
 /** The idle process that keeps the namespaces of `dir`, if there is one. */
-export async function findKeeper(dir: string): Promise<ProcessStat | undefined> {
-  return (await findMarked(dir)).find(({ pid }) => isKeeper(pid));
+export async function findPauseProcess(dir: string): Promise<ProcessStat | undefined> {
+  return (await findMarked(dir)).find(({ pid }) => isPauseProcess(pid));
 }
 
-function isKeeper(pid: number): boolean {
+function isPauseProcess(pid: number): boolean {
   return textOf(`/proc/${pid}/comm`).trim() === "sleep";
 }
 
@@ -25,15 +25,15 @@ function isKeeper(pid: number): boolean {
  * Starts an idle process that keeps namespaces while no other process is in them; or returns why that failed.
  * @param unshare command prefix for running in new namespaces
  */
-export async function startKeeper(
+export async function startPauseProcess(
   unshare: readonly string[],
   dir: string,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<ProcessStat | string> {
-  const keeper = new Detached([...unshare, "sleep", "infinity"], dir);
-  const failure = await keeper.until(() => isKeeper(keeper.pid), clock, signal);
-  return failure === "" ? (readStat(keeper.pid) ?? "it has ended") : failure;
+  const pauseProcess = new Detached([...unshare, "sleep", "infinity"], dir);
+  const failure = await pauseProcess.until(() => isPauseProcess(pauseProcess.pid), clock, signal);
+  return failure === "" ? (readStat(pauseProcess.pid) ?? "it has ended") : failure;
 }
 
 export function errorsFileOf(program: string, dir: string): string {
