@@ -5,20 +5,20 @@
 import { make, type Fields } from "../proto/codec.ts";
 import { TaskState, type Task, type TaskOrigin, type TaskStatus } from "../proto/generated.ts";
 import { preemptionText } from "./priority.ts";
-import { isStandIn, isWanted } from "./task-state.ts";
+import { isProvisional, isWanted } from "./task-state.ts";
 import { storageOf } from "./data/task-storage.ts";
 
 /** What the managers have decided for a task. How far its node has come with that is the observed state. */
 export type ReplacementPhase =
   /** It is only prepared, and has a priority. It displaces nothing, because it may yet fail to be prepared. */
-  | "trial"
-  /** A trial on a node that has no room for it. It never starts: once it is prepared, a double replaces it and preempts. */
-  | "trying"
+  | "preflight"
+  /** A preflight task on a node that has no room for it. It never starts: once it is prepared, a double replaces it and preempts. */
+  | "preflight without room"
   /** It is only prepared, until the stop rule lets it start. */
   | "preparing"
   | "started"
   /** It has writable storage, and was told to stop before it was told to start. So it has not written. */
-  | "withdrawn"
+  | "cancelled"
   /** Any other task that was told to stop. */
   | "stopped";
 
@@ -31,7 +31,7 @@ export type Mark =
   | "held"
   | "stopping first"
   | "preempted"
-  | "stand-in"
+  | "provisional"
   | "after preemption";
 
 /** In the phases `from`, a task may enter the phase `to`, or gain (+) or lose (-) that mark. */
@@ -41,39 +41,39 @@ export type Transition = readonly [
   cause: string,
 ];
 
-const UNSTARTED = ["trial", "trying", "preparing"] as const;
-const WITH_ROOM = ["trial", "preparing", "started"] as const;
+const UNSTARTED = ["preflight", "preflight without room", "preparing"] as const;
+const WITH_ROOM = ["preflight", "preparing", "started"] as const;
 
 /**
  * All that can happen, which the simulations check for every commit. One exception is not listed: while a manager is too
  * old to store a flag, the store leaves it out.
  */
 export const TRANSITIONS: readonly Transition[] = [
-  [["new"], "trial", "it has a priority and reserves resources"],
+  [["new"], "preflight", "it has a priority and reserves resources"],
   [["new"], "preparing", "the stop rule does not let it start yet, or it needs a node first"],
   [["new"], "started", "nothing delays its start"],
-  [["trial"], "trying", "the scheduler finds room for it only by preemption"],
-  [["trial"], "started", "it has a node with room, and the stop rule lets it start"],
+  [["preflight"], "preflight without room", "the scheduler finds room for it only by preemption"],
+  [["preflight"], "started", "it has a node with room, and the stop rule lets it start"],
   [["preparing"], "started", "the stop rule lets it start"],
-  [UNSTARTED, "withdrawn", "a plan ends it, and it has writable storage"],
+  [UNSTARTED, "cancelled", "a plan ends it, and it has writable storage"],
   [[...UNSTARTED, "started"], "stopped", "it is ended in any other way"],
   [WITH_ROOM, "+blocked", "the scheduler finds no node, but would without its predecessor"],
   [WITH_ROOM, "-blocked", "the scheduler finds a node, or another obstacle"],
   [["new", ...UNSTARTED], "+held", "its service waits for a dependency or an init step"],
   [UNSTARTED, "-held", "it starts, ends, may preempt, or waits only for a predecessor that hangs"],
   [["started"], "+stopping first", "an update or a drain replaces it without an overlap"],
-  [["started"], "-stopping first", "its successor is gone, or is withdrawn"],
+  [["started"], "-stopping first", "its successor is gone, or is cancelled"],
   [WITH_ROOM, "+preempted", "the scheduler needs its room for a task with a higher priority"],
-  [["new"], "+stand-in", "the task that it replaces is on a lost node, which may return"],
-  [[...UNSTARTED, "started"], "-stand-in", "it runs, or the task on the lost node is given up"],
+  [["new"], "+provisional", "the task that it replaces is on a lost node, which may return"],
+  [[...UNSTARTED, "started"], "-provisional", "it runs, or the task on the lost node is given up"],
   [["new"], "+after preemption", "the task that it replaces was preempted"],
 ];
 
 export function replacementPhase(task: Task): ReplacementPhase {
-  if (!isWanted(task)) return task.origin?.wasOnlyPrepared ? "withdrawn" : "stopped";
+  if (!isWanted(task)) return task.origin?.wasOnlyPrepared ? "cancelled" : "stopped";
   if (task.desiredState !== TaskState.READY) return "started";
-  if (task.lacksRoom) return "trying";
-  return task.origin?.isTrial ? "trial" : "preparing";
+  if (task.lacksRoom) return "preflight without room";
+  return task.origin?.isTrial ? "preflight" : "preparing";
 }
 
 /** Whether the task may have been told to start. If not, it has not written, whatever its node reports. */
@@ -82,16 +82,16 @@ export function mayHaveStarted(task: Task): boolean {
   return phase === "started" || phase === "stopped";
 }
 
-/** The scheduler may assign a trial to a full node, and a stand-in to the original's node just as that node returns. */
+/** The scheduler may assign a preflight task to a full node, and a provisional replacement to the original's node just as that node returns. */
 export function needsNodeToStart(task: Task): boolean {
   switch (replacementPhase(task)) {
-    case "trial":
-    case "trying":
+    case "preflight":
+    case "preflight without room":
       return true;
     case "preparing":
-      return isStandIn(task);
+      return isProvisional(task);
     case "started":
-    case "withdrawn":
+    case "cancelled":
     case "stopped":
       return false;
   }
@@ -108,7 +108,7 @@ export function isBlocked(task: Task): boolean {
 }
 
 /** Whether the task waits for a dependency or an init step of its service. It preempts nothing meanwhile. */
-export function isHeld({ desiredState, origin }: Task): boolean {
+export function waitsForDependency({ desiredState, origin }: Task): boolean {
   return desiredState === TaskState.READY && origin?.held === true;
 }
 
@@ -122,13 +122,13 @@ export function isAfterPreemption(task: Task): boolean {
   return task.origin?.afterPreemption === true;
 }
 
-/** The origin of a new task, which is a trial if it may displace others. */
+/** The origin of a new task, which is a preflight task if it may displace others. */
 export function newOrigin(fields: Fields<TaskOrigin>, mayDisplace: boolean): TaskOrigin {
   return make("TaskOrigin", { ...fields, isTrial: mayDisplace });
 }
 
-/** The origin of the double of a trial. It is no longer held, or it would displace nothing. */
-export function originAfterTrial(origin: TaskOrigin | null): TaskOrigin | null {
+/** The origin of the double of a preflight task. It is no longer held, or it would displace nothing. */
+export function originAfterPreflight(origin: TaskOrigin | null): TaskOrigin | null {
   return origin && { ...origin, isTrial: false, held: false };
 }
 
@@ -137,7 +137,7 @@ export function originAfterPreemption(origin: TaskOrigin, victim: Task): TaskOri
 }
 
 /** The origin of a task that waits for the dependencies of its service, with `why` in its reason. */
-export function heldOrigin(origin: TaskOrigin | null, why: string): TaskOrigin {
+export function originWaitingForDependency(origin: TaskOrigin | null, why: string): TaskOrigin {
   if (origin?.reason.includes(why)) return { ...origin, held: true };
   const reason = origin?.reason ? `${origin.reason}; ${why}` : why;
   return make("TaskOrigin", { ...origin, reason, held: true });
@@ -157,7 +157,7 @@ export interface Allotment {
   readonly nodeId: string;
   readonly genericResources: Task["assignedGenericResources"];
   readonly volumes: Task["volumes"];
-  /** Whether the task is a trial, and is assigned only to be prepared. @default false */
+  /** Whether the task is a preflight task, and is assigned only to be prepared. @default false */
   readonly takesNoRoom?: boolean;
 }
 

@@ -108,7 +108,7 @@ class Reading {
   readonly progressMs: number;
   /** Whether a task is not ready yet, and none has crashed. That only excuses the crashes of other services. */
   readonly isWarmingUp: boolean;
-  readonly isHeld: boolean;
+  readonly waitsForDependency: boolean;
   readonly #view: RolloutView;
   readonly #wait: Wait;
   readonly #asked: "update" | "nothing" | undefined;
@@ -157,7 +157,7 @@ class Reading {
     const calm = this.#crashing.length === 0;
     const isStarting = calm && this.#some(isUnderWay);
     this.isWarmingUp = calm && this.#some((task) => notReadyReason(task) !== "");
-    this.isHeld = this.#some((task) => waitReason(task) === "dependency");
+    this.waitsForDependency = this.#some((task) => waitReason(task) === "dependency");
     const crashing = new Set(this.#crashing);
     const ranMs = this.#done.flatMap((slot) =>
       slot.task && !crashing.has(slot) ? stateSince(slot.task) : [],
@@ -177,7 +177,7 @@ class Reading {
 
   /** Nothing for a slot that is only history: it was scaled away, or its node no longer gets a task. */
   #slotOf(id: Slot["id"], all: readonly Task[]): Slot | [] {
-    // A task that is withdrawn, such as the stand-in for one whose node is back, is deleted next.
+    // A task that is cancelled, such as the provisional replacement for one whose node is back, is deleted next.
     const tasks = all.filter((task) => task.desiredState !== TaskState.REMOVE);
     const isCurrent = (task: Task): boolean => this.#isJob || !this.#isDirty(task);
     const [wanted] = tasks
@@ -192,9 +192,9 @@ class Reading {
       // Beside a task that still runs, it may be from an earlier attempt at an update that is about to begin again.
       (!tasks.some(isWanted) || indexOf(newest.specVersion) === indexOf(this.service.specVersion));
     const task = wanted ?? (isLast && hasEnded(newest) ? newest : undefined);
-    const wasWithdrawn =
+    const wasCancelled =
       task && typeof id === "string" && !wanted && !hasFailed(task) && !hasSucceeded(task);
-    if (wasWithdrawn || (!task && !tasks.some(isWanted))) return [];
+    if (wasCancelled || (!task && !tasks.some(isWanted))) return [];
     const ended = newestOf(tasks, hasEnded);
     const sinceMs = this.#wait.sinceMs ?? 0;
     const recent = tasks.filter(
@@ -402,8 +402,8 @@ export function rolloutsOf(
     );
   }
   // A service that waits for a failed one shares its verdict. The loop also visits the entries that it adds.
-  const needs = readings.flatMap(({ service, isHeld }) =>
-    (isHeld ? (service.spec?.dependsOn ?? []) : []).map(({ serviceName }) => ({
+  const needs = readings.flatMap(({ service, waitsForDependency }) =>
+    (waitsForDependency ? (service.spec?.dependsOn ?? []) : []).map(({ serviceName }) => ({
       serviceName,
       name: nameOf(service),
     })),

@@ -117,9 +117,9 @@ export interface Wait {
   readonly reason: string;
 }
 
-export type Verdict = Permit | Wait;
+export type RuleDecision = Permit | Wait;
 
-export function decide(ctx: RuleContext, step: Stop | Start): Verdict {
+export function decide(ctx: RuleContext, step: Stop | Start): RuleDecision {
   const wait = step.kind === "stop" ? stopObstacle(ctx, step) : startObstacle(ctx, step);
   return wait ?? { isAllowed: true, [GRANTED]: step.task };
 }
@@ -334,7 +334,7 @@ function availabilityObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
 
 /** What a task waits for, apart from the other tasks of its slot. */
 function startPrecondition(ctx: RuleContext, task: Task): Wait | undefined {
-  if (ctx.held !== "") return wait("prepare-first", ctx.held);
+  if (ctx.dependencyWait !== "") return wait("prepare-first", ctx.dependencyWait);
   if (!hasPassed(ctx.service, task.spec))
     return wait("prepare-first", "its init steps have not succeeded");
   return ctx.isDelayed(task) ? wait("prepare-first", "its restart is delayed") : undefined;

@@ -134,8 +134,8 @@ export function hostnameOf(id: string, node: NodeLookup): string {
   return node(id)?.description?.hostname || id;
 }
 
-/** Whether the task is a stand-in: it replaces a task on a lost node only if it runs before that node is back. */
-export function isStandIn({ origin }: Task): boolean {
+/** Whether the task is a provisional replacement: it replaces a task on a lost node only if it runs before that node is back. */
+export function isProvisional({ origin }: Task): boolean {
   return Boolean(origin?.standsInFor);
 }
 

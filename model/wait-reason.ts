@@ -1,5 +1,5 @@
 import { TaskState, type Task } from "../proto/generated.ts";
-import { isBlocked, isHeld } from "./replacement-phase.ts";
+import { isBlocked, waitsForDependency } from "./replacement-phase.ts";
 import { stateOf } from "./task-state.ts";
 
 /** In place of a refusing filter: a node will have room when the tasks that are stopping there have ended. */
@@ -28,7 +28,7 @@ export function waitReason(task: Task): string | undefined {
   const isRefused = state === TaskState.PENDING && status?.err !== "";
   if (origin?.waitsFor) return "stop-rule";
   if (desiredState === TaskState.READY && !isRefused) {
-    if (isHeld(task)) return "dependency";
+    if (waitsForDependency(task)) return "dependency";
     if (origin?.notBeforeMs) return "restart-delay";
   }
   if (state >= TaskState.ASSIGNED) return undefined;

@@ -95,7 +95,7 @@ export function writeDecisions(
     if (!("err" in decision)) {
       // The node may have been removed in the meantime.
       if (!tx.view.node.get(decision.nodeId)) continue;
-      // A trial that was told to start in the meantime needs room.
+      // A preflight task that was told to start in the meantime needs room.
       if (decision.takesNoRoom && mayHaveStarted(current)) continue;
       tx.update("task", assigned(current, decision, nowMs));
       placed.add(decision);

@@ -1,4 +1,4 @@
-import { isHeld, replacementPhase } from "../../model/replacement-phase.ts";
+import { waitsForDependency, replacementPhase } from "../../model/replacement-phase.ts";
 import { commonSourcesOf } from "../../model/data/shared-data.ts";
 import { PREEMPTION } from "../../model/wait-reason.ts";
 import type { Task } from "../../proto/generated.ts";
@@ -226,15 +226,15 @@ export class Placer {
       }
       let isBlocked = needsRoomOfPredecessor(task, pipeline, this.nodes);
       const phase = replacementPhase(task);
-      // A trial need not wait for its dependencies, because it takes no room.
-      if (claimsLeft > 0 && !isBlocked && (phase === "trial" || !isHeld(task))) {
+      // A preflight task need not wait for its dependencies, because it takes no room.
+      if (claimsLeft > 0 && !isBlocked && (phase === "preflight" || !waitsForDependency(task))) {
         const claim = yield* this.#preemptor.claim(task, pass);
         claimsLeft = claim ? claimsLeft - 1 : 0;
         if (claim) {
           group.holdsRoom = true;
           const { victims, info } = claim;
-          // A trial displaces nothing. The orchestrator replaces it with a task that does, if the node can prepare it.
-          if (phase === "trial" && victims.length > 0) {
+          // A preflight task displaces nothing. The orchestrator replaces it with a task that does, if the node can prepare it.
+          if (phase === "preflight" && victims.length > 0) {
             group.tasks.delete(task.id);
             yield this.#decided({ ...assign(task, info), takesNoRoom: true });
             continue;

@@ -1,4 +1,4 @@
-import { isHeld } from "../../model/replacement-phase.ts";
+import { waitsForDependency } from "../../model/replacement-phase.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
 import { swarmEncryption } from "../../model/overlay.ts";
 import { stateOf } from "../../model/task-state.ts";
@@ -168,7 +168,7 @@ class Scheduler implements Controller {
     this.#placer.change(task, old);
     const state = stateOf(task);
     // It may preempt other tasks now.
-    const isReleased = old !== undefined && isHeld(old) && !isHeld(task);
+    const isReleased = old !== undefined && waitsForDependency(old) && !waitsForDependency(task);
     if (isReleased && state === TaskState.PENDING) this.#placer.nodes.openAll();
     const hadEnded = (old?.status?.state ?? TaskState.NEW) > TaskState.RUNNING;
     if (!hadEnded && (state === TaskState.FAILED || state === TaskState.REJECTED))

@@ -12,7 +12,7 @@ import {
 } from "../../contract/file-volume.ts";
 import type { ContainerSpec, Node, Service, Task, VolumeName } from "../../proto/generated.ts";
 import { containersOf, effectiveContainers } from "../containers.ts";
-import { isStandIn, isWanted } from "../task-state.ts";
+import { isProvisional, isWanted } from "../task-state.ts";
 import { mountsFileVolumes } from "../capability.ts";
 
 const NONE: readonly string[] = [];
@@ -64,10 +64,10 @@ export function fileVolumesOf(task: Task): readonly string[] {
   return fileVolumeNames(task).filter((name) => reported.includes(name));
 }
 
-/** Those that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
+/** Those that the records should include, but do not yet. A provisional replacement counts once it has taken over, or never will. */
 export function unrecordedFileVolumes(task: Task): readonly string[] {
   const names = fileVolumesOf(task);
-  if (names.length === 0 || (isStandIn(task) && isWanted(task))) return NONE;
+  if (names.length === 0 || (isProvisional(task) && isWanted(task))) return NONE;
   return names.filter((name) => !task.recordedImageVolumes.includes(name));
 }
 

@@ -16,7 +16,7 @@ import {
   hasEnded,
   isLost,
   isShuttingDown,
-  isStandIn,
+  isProvisional,
   stateOf,
   type NodeLookup,
 } from "../task-state.ts";
@@ -53,7 +53,7 @@ export function hasImageData(
 
 /** The latest of a slot's tasks that may have written to its volumes. */
 export function lastStarted(tasks: readonly Task[]): Task | undefined {
-  return newestOf(tasks, (task) => hasStarted(task) && !isStandIn(task));
+  return newestOf(tasks, (task) => hasStarted(task) && !isProvisional(task));
 }
 
 /** Whether the task's machine has shut down before it reported the task's end. The program may have saved its data when it stopped. */

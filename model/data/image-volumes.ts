@@ -13,7 +13,7 @@ import type {
   VolumeCopy,
   VolumeName,
 } from "../../proto/generated.ts";
-import { isStandIn, isWanted } from "../task-state.ts";
+import { isProvisional, isWanted } from "../task-state.ts";
 import { workloadOf } from "../workload.ts";
 import { volumeRuntime, volumesOf } from "./volume-mounts.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
@@ -64,10 +64,10 @@ export function hasImageVolumes(task: Task): boolean {
   return imageVolumesOf(task).length > 0;
 }
 
-/** The task's image volumes that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
+/** The task's image volumes that the records should include, but do not yet. A provisional replacement counts once it has taken over, or never will. */
 export function unrecordedImageVolumes(task: Task): readonly string[] {
   const names = imageVolumesOf(task);
-  if (names.length === 0 || (isStandIn(task) && isWanted(task))) return NONE;
+  if (names.length === 0 || (isProvisional(task) && isWanted(task))) return NONE;
   return names.filter((name) => !task.recordedImageVolumes.includes(name));
 }
 

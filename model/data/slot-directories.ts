@@ -6,7 +6,7 @@ import { reportOn, storageAt, type PathLookup } from "./bind-sources.ts";
 import { nodeFits } from "../constraint.ts";
 import { hasOneNode, hasOneTask } from "./linked-services.ts";
 import { newestOf } from "../newest-task.ts";
-import { hostnameOf, isStandIn, isWanted } from "../task-state.ts";
+import { hostnameOf, isProvisional, isWanted } from "../task-state.ts";
 import { directoriesBefore } from "./task-notes.ts";
 import { storageOf, withDataTargets } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
@@ -34,7 +34,7 @@ export function lastWithDirectories(service: Service, tasks: readonly Task[]): T
     // A successor knows only what had happened before it was created, so it counts once it has taken over.
     (hasStarted(task) ||
       (directoriesBefore(task) !== undefined && !tasks.some((one) => precedes(one, task)))) &&
-    !(isStandIn(task) && !hasStarted(task)) &&
+    !(isProvisional(task) && !hasStarted(task)) &&
     storageOf(withDataTargets(task.spec, service.spec?.task)).directories.some((path) =>
       directories.includes(path),
     );

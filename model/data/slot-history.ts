@@ -4,7 +4,7 @@
  */
 import { newestOf } from "../newest-task.ts";
 import { hasLocalVolume } from "./task-storage.ts";
-import { isStandIn } from "../task-state.ts";
+import { isProvisional } from "../task-state.ts";
 import { isSticky } from "./volume-policy.ts";
 import { hasStarted } from "./volume-use.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
@@ -18,8 +18,8 @@ export function remembersNodes(service: Service | undefined): boolean {
 /** The node with the slot's data after `task`; empty if the task does not show it. */
 function nodeWithData(task: Task, sticky: boolean): string {
   const { nodeId, volumeNodeId, status, spec, origin } = task;
-  // A stand-in that has not taken over may never do so.
-  if (isStandIn(task)) return "";
+  // A provisional replacement that has not taken over may never do so.
+  if (isProvisional(task)) return "";
   if (sticky) {
     const isUnused = status?.state === TaskState.REJECTED && !status.container;
     return isUnused ? volumeNodeId : nodeId || volumeNodeId;

@@ -1,7 +1,7 @@
 /** A task's progress in using its local volumes, and how much of it the volume records include. */
 import { TaskState, VolumeUse, type Task } from "../../proto/generated.ts";
 import { leftVolumesOf } from "./task-notes.ts";
-import { hasEnded, isStandIn, isWanted, stateOf } from "../task-state.ts";
+import { hasEnded, isProvisional, isWanted, stateOf } from "../task-state.ts";
 import { volumeSources } from "./volume-mounts.ts";
 import { unrecordedImageVolumes } from "./image-volumes.ts";
 import { unrecordedFileVolumes } from "./file-volumes.ts";
@@ -20,11 +20,11 @@ export function hasLeftInVain(task: Task): boolean {
   return task.status?.neverRan === true && !isBoundHere && leftVolumesOf(task) !== null;
 }
 
-/** What the records should include by now. A stand-in counts only once it has taken over, or never will. */
+/** What the records should include by now. A provisional replacement counts only once it has taken over, or never will. */
 export function volumeUseOf(task: Task): VolumeUse {
   if (task.nodeId === "" || volumeSources(task.spec).length === 0) return VolumeUse.NONE;
   if (hasEnded(task)) return VolumeUse.ENDED;
-  if (stateOf(task) < TaskState.ASSIGNED || (isStandIn(task) && isWanted(task)))
+  if (stateOf(task) < TaskState.ASSIGNED || (isProvisional(task) && isWanted(task)))
     return VolumeUse.NONE;
   return hasStarted(task) ? VolumeUse.STARTED : VolumeUse.ASSIGNED;
 }

@@ -62,10 +62,13 @@ async function edit(cluster: RuleCluster, id: string, fields: Fields<ServiceSpec
   await cluster.pass(3);
 }
 
-/** A stand-in stays in `phase`. It is held, loses its original, and is no longer needed. */
-function stuckStandIn(phase: string, mounts: readonly Mount[]): Promise<readonly string[]> {
+/** A provisional replacement stays in `phase`. It is held, loses its original, and is no longer needed. */
+function stuckProvisional(phase: string, mounts: readonly Mount[]): Promise<readonly string[]> {
   return inCluster(2, async (cluster) => {
-    await cluster.add("batch", 1, { task: large(), preemptible: phase === "trying" });
+    await cluster.add("batch", 1, {
+      task: large(),
+      preemptible: phase === "preflight without room",
+    });
     await cluster.add("web", 1, { task: large(mounts), priority: phase === "preparing" ? 0 : 9 });
     const [node] = cluster.nodes("web");
     cluster.fates["web:v1"] = STUCK;
@@ -120,27 +123,27 @@ async function lateRoom(successor: Task): Promise<readonly string[]> {
 }
 
 describe("the phases of a replacement", () => {
-  const TRIAL = taskIn(TaskState.READY, { origin: make("TaskOrigin", { isTrial: true }) });
+  const PREFLIGHT = taskIn(TaskState.READY, { origin: make("TaskOrigin", { isTrial: true }) });
 
   it("have no transition in their table that does not occur", async () => {
     const seen = [...(await lossAndUpdate())];
-    for (const phase of ["trial", "trying", "preparing"])
-      for (const mounts of [[], [NFS]]) seen.push(...(await stuckStandIn(phase, mounts)));
+    for (const phase of ["preflight", "preflight without room", "preparing"])
+      for (const mounts of [[], [NFS]]) seen.push(...(await stuckProvisional(phase, mounts)));
     for (const victim of [{}, DEPENDENT, { ...DEPENDENT, priority: 1 }])
       seen.push(...(await preemption(victim)));
-    for (const successor of [TRIAL, taskIn(TaskState.READY), taskIn(TaskState.RUNNING)])
+    for (const successor of [PREFLIGHT, taskIn(TaskState.READY), taskIn(TaskState.RUNNING)])
       seen.push(...(await lateRoom(successor)));
     assert.deepEqual(new Set(seen), ALLOWED);
   });
 
   it("make the simulations fail at a transition that is not in their table", () => {
-    const trying = { ...TRIAL, lacksRoom: true };
+    const trying = { ...PREFLIGHT, lacksRoom: true };
     const started = taskIn(TaskState.RUNNING);
     const cases = [
-      [trying, { ...trying, desiredState: TaskState.RUNNING }, "trying → started"],
+      [trying, { ...trying, desiredState: TaskState.RUNNING }, "preflight without room → started"],
       [started, taskIn(TaskState.READY), "started → preparing"],
       [undefined, { ...started, stopsFirst: true }, "new → +stopping first"],
-      [TRIAL, { ...TRIAL, stopsFirst: true }, "trial → +stopping first"],
+      [PREFLIGHT, { ...PREFLIGHT, stopsFirst: true }, "preflight → +stopping first"],
     ] as const;
     for (const [old, task, transition] of cases)
       assert.throws(() => checkTransitions(old, task), {

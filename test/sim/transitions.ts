@@ -2,26 +2,26 @@
 import {
   isAfterPreemption,
   isBlocked,
-  isHeld,
+  waitsForDependency,
   isStoppingFirst,
   replacementPhase,
   TRANSITIONS,
   type Mark,
 } from "../../model/replacement-phase.ts";
-import { isStandIn } from "../../model/task-state.ts";
+import { isProvisional } from "../../model/task-state.ts";
 import type { Task } from "../../proto/generated.ts";
 import { demand } from "./violation.ts";
 
 const MARKS = Object.entries({
   blocked: isBlocked,
-  held: isHeld,
+  held: waitsForDependency,
   "stopping first": isStoppingFirst,
   preempted: ({ preemption }) => preemption !== null,
-  "stand-in": isStandIn,
+  provisional: isProvisional,
   "after preemption": isAfterPreemption,
 } satisfies Record<Mark, (task: Task) => boolean>);
 
-/** Each transition of the table, as `trial → started` or `started → +blocked`. */
+/** Each transition of the table, as `preflight → started` or `started → +blocked`. */
 export const ALLOWED: ReadonlySet<string> = new Set(
   TRANSITIONS.flatMap(([phases, to]) => phases.map((from) => `${from} → ${to}`)),
 );

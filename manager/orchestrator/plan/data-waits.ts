@@ -10,7 +10,7 @@ import {
   createdAt,
   hasEnded,
   isSchedulable,
-  isStandIn,
+  isProvisional,
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
@@ -77,7 +77,7 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
  */
 export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find(
-    (one) => one.desiredState === TaskState.READY && dataNodeBefore(one) && !isStandIn(one),
+    (one) => one.desiredState === TaskState.READY && dataNodeBefore(one) && !isProvisional(one),
   );
   const host = task && ctx.node(dataNodeBefore(task));
   if (!task || !host || task.volumeNodeId !== "" || task.nodeId === host.id) return;

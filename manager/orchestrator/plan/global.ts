@@ -10,7 +10,7 @@ import { contextAt, placeTask, type ServiceContext } from "./service-context.ts"
 import { BY_NODE, newestTask, slotAt, type Slot } from "./slot.ts";
 import { planStarts } from "./starts.ts";
 import { unsorted, type ServiceSlots } from "./steady.ts";
-import { giveUp, predecessorIn, stop, withdraw } from "./stops.ts";
+import { giveUp, predecessorIn, stop, cancelSuccessor } from "./stops.ts";
 import { planSucceeded } from "./surplus.ts";
 import { awaitsStart, startAgain } from "./stopped.ts";
 
@@ -76,7 +76,7 @@ function leave(ctx: ServiceContext, slot: Slot, node: Node, draft: Draft): void 
 /** Finishes what has begun on a paused node, but starts nothing new. */
 function planPaused(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
-  if (task && isStoppingFirst(task)) withdraw(slot, task, draft);
+  if (task && isStoppingFirst(task)) cancelSuccessor(slot, task, draft);
   planStarts(ctx, [slot], draft);
   planSucceeded(ctx, slot, draft);
 }

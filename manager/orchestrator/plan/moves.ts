@@ -47,7 +47,7 @@ export function planMoves(
   if (moving.length === 0) return;
   const options = updateOptions(ctx.service);
   const waiting = moving.filter((slot) => !draft.full && !follow(ctx, slot, options, draft));
-  const isBusy = isUpdating(ctx.service) || ctx.held !== "";
+  const isBusy = isUpdating(ctx.service) || ctx.dependencyWait !== "";
   let free = isBusy ? 0 : options.parallelism - underWay(ctx, slots.all, options, draft);
   for (const slot of waiting.sort((a, b) => a.slot - b.slot)) {
     if (draft.full) return;
@@ -130,8 +130,8 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
       origin?.movedTaskId === task.id && origin.moveRequestedAtMs === task.move?.requestedAtMs,
   );
   if (failed) return errorOf(failed, "its successor ended");
-  const verdict = decide(ctx, { kind: "stop", cause: "rebalance", task });
-  if (!verdict.isAllowed && verdict.rule === "one-writer") return verdict.reason;
+  const decision = decide(ctx, { kind: "stop", cause: "rebalance", task });
+  if (!decision.isAllowed && decision.rule === "one-writer") return decision.reason;
   const target = ctx.node(task.move?.nodeId ?? "");
   if (isLost(target)) return "the other node is down";
   if (isShuttingDown(target)) return "the other node shuts down";
@@ -146,9 +146,9 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
  * during {@link MOVE_HELD_WAIT_MS}, as they may be met again soon.
  */
 function unmetDependency(ctx: ServiceContext, task: Task, draft: Draft): string {
-  if (ctx.held === "") return "";
+  if (ctx.dependencyWait === "") return "";
   const until = ctx.timeline.deadline(task.move?.requestedAtMs ?? 0, MOVE_HELD_WAIT_MS);
-  if (ctx.now >= until) return ctx.held;
+  if (ctx.now >= until) return ctx.dependencyWait;
   draft.wake(until);
   return "";
 }

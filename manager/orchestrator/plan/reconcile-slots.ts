@@ -13,7 +13,7 @@ import { contextAt, isLeaving, placeTask, type ServiceContext } from "./service-
 import type { Slot } from "./slot.ts";
 import { planStarts } from "./starts.ts";
 import { steadyOf, type SortedSlots } from "./steady.ts";
-import { predecessorIn, withdraw } from "./stops.ts";
+import { predecessorIn, cancelSuccessor } from "./stops.ts";
 import { planSurplus } from "./surplus.ts";
 import { planUpdate } from "./update.ts";
 
@@ -26,15 +26,15 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
     const starting = [...slots.groups].flatMap((group) =>
       group.isRunning ? [] : [...group.slots],
     );
-    for (const slot of [...slots.others, ...starting]) withdrawUpdate(ctx, slot, draft);
+    for (const slot of [...slots.others, ...starting]) cancelUpdate(ctx, slot, draft);
   }
   const reached: Slot[] = [];
-  const heldBack = [...(slots.excluded ?? [])];
-  for (const slot of unsettled) (contextAt(ctx, slot) === ctx ? reached : heldBack).push(slot);
+  const unreached = [...(slots.excluded ?? [])];
+  for (const slot of unsettled) (contextAt(ctx, slot) === ctx ? reached : unreached).push(slot);
   if (reached.length > 0) settle(ctx, reached, slots, draft);
-  if (ctx.heldBack && heldBack.length > 0) {
-    settle(ctx.heldBack, heldBack, slots, draft);
-    for (const slot of heldBack) withdrawUnneeded(ctx.heldBack, slot, draft);
+  if (ctx.previousSpecContext && unreached.length > 0) {
+    settle(ctx.previousSpecContext, unreached, slots, draft);
+    for (const slot of unreached) cancelUnneeded(ctx.previousSpecContext, slot, draft);
   }
   planUpdate(ctx, slots, draft);
 }
@@ -44,20 +44,26 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
  * drain would stop it. Without a drain, a successor that waits for that stop just takes up room. This comes after the
  * restarts, which need the successor if the task's node is lost.
  */
-function withdrawUnneeded(heldBack: ServiceContext, slot: Slot, draft: Draft): void {
+function cancelUnneeded(previousSpecContext: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
-  if (!task || draft.full || !heldBack.isDirty(task) || isLeaving(heldBack, task)) return;
-  if (!startsFirst(heldBack, "update", task)) withdraw(slot, task, draft);
+  if (
+    !task ||
+    draft.full ||
+    !previousSpecContext.isDirty(task) ||
+    isLeaving(previousSpecContext, task)
+  )
+    return;
+  if (!startsFirst(previousSpecContext, "update", task)) cancelSuccessor(slot, task, draft);
 }
 
 /** A paused update stops no more tasks. A task that has to leave its node gets a successor of its own spec instead. */
-function withdrawUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+function cancelUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   if (draft.full || slot.wanted.every((one) => ctx.isDirty(one))) return;
   const task = predecessorIn(slot);
   if (!task) return restoreRelease(ctx, slot, draft);
   // Once paused, a rollback follows `--update-order`, so a successor that was made to start first may wait for a stop.
   if (!ctx.isDirty(task) || startsFirst(ctx, "update", task)) return;
-  if (ctx.heldBack || !isLeaving(ctx, task)) withdraw(slot, task, draft);
+  if (ctx.previousSpecContext || !isLeaving(ctx, task)) cancelSuccessor(slot, task, draft);
 }
 
 /** Brings the old release back if its task has ended during the update, and the new one could not even be prepared. */
@@ -65,11 +71,12 @@ function restoreRelease(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const last = newestOf([...slot.past, ...slot.wanted], hasStarted);
   const isUnprepared = (task: Task): boolean =>
     !ctx.isDirty(task) && (stateOf(task) < TaskState.READY || hasEnded(task));
-  if (!ctx.heldBack || !last || !ctx.isDirty(last) || !slot.wanted.every(isUnprepared)) return;
+  if (!ctx.previousSpecContext || !last || !ctx.isDirty(last) || !slot.wanted.every(isUnprepared))
+    return;
   for (const task of slot.wanted)
     draft.end(slot, task, hasEnded(task) ? TaskState.SHUTDOWN : TaskState.REMOVE);
   placeTask(
-    ctx.heldBack,
+    ctx.previousSpecContext,
     slot,
     draft,
     make("TaskOrigin", { reason: "restored: its update has failed" }),

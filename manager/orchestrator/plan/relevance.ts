@@ -3,7 +3,7 @@ import { isBlocked, needsNodeToStart } from "../../../model/replacement-phase.ts
 import {
   hasEnded,
   isLost,
-  isStandIn,
+  isProvisional,
   isUnready,
   isVacated,
   stateOf,
@@ -35,14 +35,14 @@ export function isTaskChange(
   if (old.status?.container?.paused && !task.status?.container?.paused) return true;
   if (old.nodeId !== task.nodeId) {
     const host = node(task.nodeId);
-    if (isLost(host) || isVacated(host) || isStandIn(task)) return true;
+    if (isLost(host) || isVacated(host) || isProvisional(task)) return true;
   }
   if (task.desiredState === TaskState.READY) return isPreparationStep(old, task);
   const runs = stateOf(task) === TaskState.RUNNING;
   return awaitsRunning && runs && stateOf(old) !== TaskState.RUNNING;
 }
 
-/** Whether a task that may not start yet has come as far as a predecessor or a trial waits for, or cannot come further. */
+/** Whether a task that may not start yet has come as far as a predecessor or a preflight task waits for, or cannot come further. */
 function isPreparationStep(old: Task, task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.NEW) return old.status?.err !== task.status?.err;

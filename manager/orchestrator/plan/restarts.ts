@@ -24,7 +24,7 @@ import {
 } from "./service-context.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
-import { beginStandIn, followStandIn } from "./stand-ins.ts";
+import { beginProvisional, followProvisional } from "./provisional-replacements.ts";
 import { giveUp, stop } from "./stops.ts";
 import { inheritUpdate, runningUpdate, updateOrigin } from "./update-origin.ts";
 import { endedAsMeant } from "../../../model/completion.ts";
@@ -36,9 +36,9 @@ import { endedAsMeant } from "../../../model/completion.ts";
 export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
     if (draft.full) return;
-    followStandIn(ctx, slot, draft);
+    followProvisional(ctx, slot, draft);
     if (slot.wanted.some((task) => mustBeReplaced(ctx, slot, task))) replace(ctx, slot, draft);
-    beginStandIn(ctx, slot, draft, originAfter);
+    beginProvisional(ctx, slot, draft, originAfter);
     endDataWait(ctx, slot, draft);
     returnToData(ctx, slot, draft);
     returnToImageData(ctx, slot, draft);

@@ -1,5 +1,9 @@
 import type { Timeline } from "../../../lib/timeline.ts";
-import { heldOrigin, needsNodeToStart, newOrigin } from "../../../model/replacement-phase.ts";
+import {
+  originWaitingForDependency,
+  needsNodeToStart,
+  newOrigin,
+} from "../../../model/replacement-phase.ts";
 import { bindTask, NO_NOTES, type BindingContext } from "../../../model/data/binding.ts";
 import { Locator } from "../../../model/data/locator.ts";
 import { engineHolds } from "../../../model/conditions.ts";
@@ -11,7 +15,7 @@ import { decide, isAbandoned, mayStillRun, mustLeaveNode } from "../../../model/
 import {
   endedByItself,
   isLost,
-  isStandIn,
+  isProvisional,
   isVacated,
   stateOf,
   isWanted,
@@ -57,7 +61,7 @@ export interface ServiceContext extends TaskSource, BindingContext, StoredRuleCo
   /** Why the store would refuse the given state of the service, or which site it would leave open; empty if neither. */
   readonly refusal: (service: Service) => string;
   /** The context for slots that keep the previous spec until the update reaches them; undefined if there are none. */
-  readonly heldBack: ServiceContext | undefined;
+  readonly previousSpecContext: ServiceContext | undefined;
 }
 
 export function contextOf(
@@ -93,7 +97,7 @@ export function contextOf(
           view.refusal("service", wanted) ??
           refusalOfServices(view, new Map([[wanted.id, wanted]]), { isRollback: true })
         )?.message ?? "",
-      heldBack: undefined,
+      previousSpecContext: undefined,
     };
   };
   const ctx = about(service);
@@ -101,8 +105,9 @@ export function contextOf(
   const before = (waits ? undefined : lastGood(service)) ?? stillServing(ctx, view);
   return {
     ...ctx,
-    held: ctx.held || (waits ? "held until its init steps have succeeded" : ""),
-    heldBack: before && hasPassed(service, before.spec?.task) ? about(before) : undefined,
+    held: ctx.dependencyWait || (waits ? "held until its init steps have succeeded" : ""),
+    previousSpecContext:
+      before && hasPassed(service, before.spec?.task) ? about(before) : undefined,
   };
 }
 
@@ -124,7 +129,7 @@ function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined
   const { spec, previousSpec } = service;
   if (!spec || !previousSpec || isJob(spec) || !isInDoubt(ctx)) return undefined;
   if (asksTheSame(previousSpec, spec)) return undefined;
-  // After a failure, a slot whose new task was never prepared goes back too: see `withdrawUpdate`.
+  // After a failure, a slot whose new task was never prepared goes back too: see `cancelUpdate`.
   const mayGoBack = (task: Task): boolean => isHalted(service) && !hasStarted(task);
   // A paused update reaches no more slots, so those that were stopped come back as they were.
   const comesBack = (task: Task): boolean =>
@@ -142,7 +147,7 @@ function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined
  * specification.
  */
 export function contextAt(ctx: ServiceContext, slot: Slot): ServiceContext {
-  return ctx.heldBack && !isReached(ctx, slot) ? ctx.heldBack : ctx;
+  return ctx.previousSpecContext && !isReached(ctx, slot) ? ctx.previousSpecContext : ctx;
 }
 
 /**
@@ -185,11 +190,11 @@ export function isOccupied(ctx: ServiceContext, slot: Slot): boolean {
 }
 
 /**
- * The task that ran in `slot` when its node was lost, if a stand-in is replacing it. It stays wanted until the stand-in
+ * The task that ran in `slot` when its node was lost, if a provisional replacement is replacing it. It stays wanted until the provisional replacement
  * runs, because a task that was told to stop can never resume.
  */
 export function originalIn(ctx: ServiceContext, slot: Slot): Task | undefined {
-  const [task, other] = slot.wanted.filter((one) => !isStandIn(one));
+  const [task, other] = slot.wanted.filter((one) => !isProvisional(one));
   if (!task || other || slot.slot === 0 || stateOf(task) !== TaskState.RUNNING) return undefined;
   const host = ctx.node(task.nodeId);
   // Without an absence record, the node was evicted.
@@ -224,7 +229,12 @@ export function placeTask(
   const fields = { ...given, ...notes, standsInFor, waitsFor: "" };
   const origin = isPlain ? null : newOrigin(fields, displaces);
   const task = {
-    ...newTask(ctx, slot, TaskState.READY, ctx.held === "" ? origin : heldOrigin(origin, ctx.held)),
+    ...newTask(
+      ctx,
+      slot,
+      TaskState.READY,
+      ctx.dependencyWait === "" ? origin : originWaitingForDependency(origin, ctx.dependencyWait),
+    ),
     ...binding,
     traceparent: isRestart ? "" : traceparentOf(ctx.service),
   };

@@ -1,13 +1,13 @@
 import {
-  heldOrigin,
-  isHeld,
+  originWaitingForDependency,
+  waitsForDependency,
   needsNodeToStart,
-  originAfterTrial,
+  originAfterPreflight,
   releasedOrigin,
   replacementPhase,
 } from "../../../model/replacement-phase.ts";
 import { decide } from "../../../model/stop-rule.ts";
-import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
+import { createdAt, hasEnded, isProvisional, stateOf } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -27,16 +27,19 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
       // A task that may be preempting is not marked as held: it would lose its claim, and stay held for lack of a node.
-      if (ctx.held !== "" && !mayPreempt(ctx, task) && !isMarkedHeld(ctx, task))
-        draft.replace(slot, task, { ...task, origin: heldOrigin(task.origin, ctx.held) });
+      if (ctx.dependencyWait !== "" && !mayPreempt(ctx, task) && !isMarkedWaiting(ctx, task))
+        draft.replace(slot, task, {
+          ...task,
+          origin: originWaitingForDependency(task.origin, ctx.dependencyWait),
+        });
       else planStart(ctx, slot, task, draft);
     }
   }
 }
 
 /** A task that was released to preempt keeps its reason, but not `held`. */
-function isMarkedHeld(ctx: ServiceContext, task: Task): boolean {
-  return task.origin?.reason.includes(ctx.held) === true && isHeld(task);
+function isMarkedWaiting(ctx: ServiceContext, task: Task): boolean {
+  return task.origin?.reason.includes(ctx.dependencyWait) === true && waitsForDependency(task);
 }
 
 /** Whether the scheduler would displace other tasks to give this one a node. */
@@ -47,7 +50,7 @@ function mayPreempt(ctx: ServiceContext, task: Task): boolean {
 
 /** Clears `held` once the dependencies are met. Otherwise a task that needs a node to start would never preempt for one. */
 function releaseToPreempt(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): Task {
-  if (ctx.held !== "" || !isHeld(task) || !mayPreempt(ctx, task)) return task;
+  if (ctx.dependencyWait !== "" || !waitsForDependency(task) || !mayPreempt(ctx, task)) return task;
   const released = { ...task, origin: releasedOrigin({ ...task.origin }) };
   draft.replace(slot, task, released);
   return released;
@@ -58,16 +61,16 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   const others = [...slot.past, ...slot.wanted].filter((other) => other !== task);
   const outOfTimeAt = ctx.timeline.at(createdAt(task, ctx.now)) + OLD_TASK_WAIT_MS;
   const isOutOfTime = ctx.now >= outOfTimeAt;
-  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime });
-  if (verdict.isAllowed) return start(ctx, slot, task, draft);
+  const decision = decide(ctx, { kind: "start", task, others, isOutOfTime });
+  if (decision.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
   if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);
   if (isOccupied(ctx, slot) && !isOutOfTime) draft.wake(outOfTimeAt);
   // While its predecessor is wanted, the task waits for the permit to stop that one, and says why.
   if (predecessorIn(slot)) return;
-  if (verdict.rule !== "one-writer" || !isOutOfTime) return noteWait(slot, task, verdict, draft);
+  if (decision.rule !== "one-writer" || !isOutOfTime) return noteWait(slot, task, decision, draft);
   // No wake-up is needed: the end of that task is an event.
-  const { reason } = verdict;
+  const { reason } = decision;
   if (task.origin?.reason === reason) return;
   const origin = releasedOrigin({ ...task.origin, reason, waitsFor: "" });
   draft.replace(slot, task, { ...task, origin });
@@ -75,18 +78,20 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
 
 function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const origin = task.origin?.waitsFor ? { ...task.origin, waitsFor: "" } : task.origin;
-  const isTrying = replacementPhase(task) === "trying";
+  const isWithoutRoom = replacementPhase(task) === "preflight without room";
   const awaitsNode = task.nodeId === "" && needsNodeToStart(task);
-  if (awaitsNode || (isTrying && stateOf(task) !== TaskState.READY)) {
+  if (awaitsNode || (isWithoutRoom && stateOf(task) !== TaskState.READY)) {
     if (origin !== task.origin) draft.replace(slot, task, { ...task, origin });
     return draft.awaitRunning();
   }
-  if (!isTrying) return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
-  // The trial has its image and may start. Its double displaces other tasks, and gets their room when they have stopped.
+  if (!isWithoutRoom)
+    return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
+  // The preflight task has its image and may start. Its double displaces other tasks, and gets their room when they have stopped.
   const { volumeNodeId, volumeWait, traceparent } = task;
-  // The double of a stand-in or a writer waits for a node too.
-  const state = isStandIn(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
-  const double = newTask(ctx, slot, state, originAfterTrial(origin));
+  // The double of a provisional replacement or a writer waits for a node too.
+  const state =
+    isProvisional(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
+  const preempting = newTask(ctx, slot, state, originAfterPreflight(origin));
   draft.end(slot, task, TaskState.REMOVE);
-  draft.create(slot, { ...double, volumeNodeId, volumeWait, traceparent });
+  draft.create(slot, { ...preempting, volumeNodeId, volumeWait, traceparent });
 }

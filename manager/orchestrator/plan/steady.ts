@@ -5,7 +5,7 @@ import {
   indexOf,
   isMoving,
   isSilent,
-  isStandIn,
+  isProvisional,
   isStranded,
   isUnready,
   isVacated,
@@ -46,7 +46,8 @@ export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | und
   if (!task || wanted.length > 1 || task.preemption || isStoppingFirst(task)) return undefined;
   if (task.desiredState !== TaskState.RUNNING || stateOf(task) > TaskState.RUNNING)
     return undefined;
-  if (isMoving(task) || isStranded(task) || isStandIn(task) || isUnready(task)) return undefined;
+  if (isMoving(task) || isStranded(task) || isProvisional(task) || isUnready(task))
+    return undefined;
   if (task.nodeId !== "") {
     const host = node(task.nodeId);
     if (!host || isSilent(host) || isVacated(host)) return undefined;

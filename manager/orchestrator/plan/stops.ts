@@ -10,9 +10,9 @@ import {
   decide,
   slotIdOf,
   type Stop,
-  type Verdict,
+  type RuleDecision,
 } from "../../../model/stop-rule.ts";
-import { hasEnded, isStandIn, serves, stateOf } from "../../../model/task-state.ts";
+import { hasEnded, isProvisional, serves, stateOf } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -33,20 +33,20 @@ export function stop(
   draft: Draft,
 ): boolean {
   const { task, successor } = request;
-  const verdict = decide(ctx, { kind: "stop", earlier: slot.past, ...request });
-  if (successor) noteWait(slot, successor, verdict, draft);
-  if (verdict.isAllowed) {
-    draft.end(slot, task, TaskState.SHUTDOWN, verdict);
+  const decision = decide(ctx, { kind: "stop", earlier: slot.past, ...request });
+  if (successor) noteWait(slot, successor, decision, draft);
+  if (decision.isAllowed) {
+    draft.end(slot, task, TaskState.SHUTDOWN, decision);
     if (successor?.desiredState === TaskState.READY) draft.wake(ctx.now + OLD_TASK_WAIT_MS);
     // Later stops in this plan must know of this one.
     if (!slot.wanted.some((other) => serves(other, ctx.node))) ctx.noteDown(slotIdOf(slot));
   } else {
     draft.awaitRunning();
     // No event says that a node which is back has nothing to report.
-    if (verdict.rule === "stay-available" && ctx.hasUnconfirmed())
+    if (decision.rule === "stay-available" && ctx.hasUnconfirmed())
       draft.wake(ctx.now + CONFIRMATION_MS);
   }
-  return verdict.isAllowed;
+  return decision.isAllowed;
 }
 
 /** Ends a task for which there is no choice: its slot is removed, or its node is given up. */
@@ -57,15 +57,16 @@ export function giveUp(
   draft: Draft,
   desired: TaskState = TaskState.SHUTDOWN,
 ): void {
-  const verdict = decide(ctx, { kind: "stop", cause: "loss", task });
-  if (verdict.isAllowed) draft.end(slot, task, desired, verdict);
+  const decision = decide(ctx, { kind: "stop", cause: "loss", task });
+  if (decision.isAllowed) draft.end(slot, task, desired, decision);
 }
 
 /** Records a wait that may last on `task`, or clears it. Waits that the tasks' own states explain cost no write. */
-export function noteWait(slot: Slot, task: Task, verdict: Verdict, draft: Draft): void {
+export function noteWait(slot: Slot, task: Task, decision: RuleDecision, draft: Draft): void {
   const isLasting =
-    !verdict.isAllowed && (verdict.rule === "stay-available" || verdict.rule === "silent-writer");
-  const waitsFor = isLasting ? verdict.reason : "";
+    !decision.isAllowed &&
+    (decision.rule === "stay-available" || decision.rule === "silent-writer");
+  const waitsFor = isLasting ? decision.reason : "";
   if (waitsFor === (task.origin?.waitsFor ?? "")) return;
   draft.replace(slot, task, { ...task, origin: make("TaskOrigin", { ...task.origin, waitsFor }) });
 }
@@ -78,7 +79,7 @@ export function markStopsFirst(slot: Slot, task: Task, draft: Draft): void {
 /** The running task of `slot` that has to stop before the other one may start; undefined if there is no such pair. */
 export function predecessorIn({ wanted }: Slot): Task | undefined {
   const [first, second, third] = wanted;
-  if (!first || !second || third || wanted.some(isStandIn)) return undefined;
+  if (!first || !second || third || wanted.some(isProvisional)) return undefined;
   const predecessor = isPrepared(first) ? second : first;
   return stateOf(predecessor) === TaskState.RUNNING && wanted.some(isPrepared)
     ? predecessor
@@ -89,8 +90,8 @@ function isPrepared(task: Task): boolean {
   return task.desiredState === TaskState.READY || isBlocked(task);
 }
 
-/** Withdraws the successor that waits for `task` to stop. A successor that has failed stays as history. */
-export function withdraw(slot: Slot, task: Task, draft: Draft): void {
+/** Cancels the successor that waits for `task` to stop. A successor that has failed stays as history. */
+export function cancelSuccessor(slot: Slot, task: Task, draft: Draft): void {
   for (const other of slot.wanted)
     if (other !== task)
       draft.end(slot, other, hasEnded(other) ? TaskState.SHUTDOWN : TaskState.REMOVE);

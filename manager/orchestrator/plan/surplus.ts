@@ -3,7 +3,7 @@ import {
   isAvailable,
   isMoving,
   isRunning,
-  isStandIn,
+  isProvisional,
   isStranded,
   isVacated,
 } from "../../../model/task-state.ts";
@@ -14,7 +14,7 @@ import type { Draft } from "./draft.ts";
 import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
-import { markStopsFirst, predecessorIn, stop, withdraw } from "./stops.ts";
+import { markStopsFirst, predecessorIn, stop, cancelSuccessor } from "./stops.ts";
 
 const NO_ROOM = "stop-first: no node has room for it next to task";
 
@@ -24,7 +24,7 @@ const NO_ROOM = "stop-first: no node has room for it next to task";
  */
 export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
-    if (slot.wanted.some(isStandIn)) continue;
+    if (slot.wanted.some(isProvisional)) continue;
     if (draft.full) return;
     const successor = successorOf(ctx, slot);
     if (!successor) continue;
@@ -35,10 +35,10 @@ export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: D
 
 /** A task that was to stop first stays after all: its successor is gone, or the drain or the update was taken back. */
 function keep(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
-  if (slot.wanted.length === 1) withdraw(slot, task, draft);
+  if (slot.wanted.length === 1) cancelSuccessor(slot, task, draft);
   else if (predecessorIn(slot) !== task) endOthers(ctx, slot, task, draft);
   // If both are outdated, the running update takes the slot over.
-  else if (!isLeaving(ctx, task) || ctx.isDirty(task)) withdraw(slot, task, draft);
+  else if (!isLeaving(ctx, task) || ctx.isDirty(task)) cancelSuccessor(slot, task, draft);
 }
 
 function endOthers(ctx: ServiceContext, slot: Slot, successor: Task, draft: Draft): void {

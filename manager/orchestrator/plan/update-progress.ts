@@ -17,16 +17,16 @@ import type { Slot, SteadyGroup } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
 import { predecessorIn } from "./stops.ts";
 import type { UpdateOptions } from "../../../model/update-options.ts";
-import { trialOf, type Trial } from "./trial.ts";
+import { monitorFirstTask, type FirstTaskMonitor } from "./first-task-monitor.ts";
 import { runningUpdate } from "./update-origin.ts";
 import {
   handoverOf,
   isOutOfDate,
-  verdictOn,
+  slotResult,
   type PlanOfUpdate,
   type UpdateFailure,
-  type SlotVerdict,
-} from "./update-verdict.ts";
+  type SlotResult,
+} from "./update-result.ts";
 
 export interface UpdateProgress {
   /** Slots that were outdated when the update began. */
@@ -44,8 +44,8 @@ export interface UpdateProgress {
   /** Slots that are down, each with the cause. That is empty if it is the update itself. */
   readonly down: ReadonlyMap<Slot, string>;
   readonly failures: readonly UpdateFailure[];
-  /** See {@link Trial}. */
-  readonly trial: Trial["state"];
+  /** See {@link FirstTaskMonitor}. */
+  readonly firstTaskMonitor: FirstTaskMonitor["state"];
   /** When the first slot was finished; Infinity if none is. */
   readonly firstDoneAt: number;
   /** When the last slot was finished; −Infinity if none is. */
@@ -118,8 +118,11 @@ export function readProgress(
   const turnAt = tally.busy > 0 ? ctx.now : tally.lastDoneAt;
   for (const slot of prepared) tally.addSlot(slot, turnAt);
   if (options.triesFirst && tally.begun <= 1 && tally.waiting.size > 0) {
-    const { state, failure } = trialOf(ctx, slots.all, tally.failures[0], { options, draft });
-    tally.trial = state;
+    const { state, failure } = monitorFirstTask(ctx, slots.all, tally.failures[0], {
+      options,
+      draft,
+    });
+    tally.firstTaskMonitor = state;
     if (failure && tally.failures.length === 0) tally.failures.push(failure);
   }
   return tally;
@@ -158,7 +161,7 @@ class Tally implements UpdateProgress {
   busy = 0;
   begun = 0;
   slots = 0;
-  trial: Trial["state"] = "over";
+  firstTaskMonitor: FirstTaskMonitor["state"] = "over";
   firstDoneAt = Infinity;
   lastDoneAt = -Infinity;
   readonly #ctx: ServiceContext;
@@ -213,10 +216,10 @@ class Tally implements UpdateProgress {
     const ctx = this.#ctx;
     const plan = turnAt === undefined ? this.#plan : { ...this.#plan, turnAt };
     const busyBefore = this.busy;
-    const verdict = verdictOn(ctx, slot, this.#update, plan);
-    const handover = verdict ? undefined : handoverOf(ctx, slot, plan);
+    const result = slotResult(ctx, slot, this.#update, plan);
+    const handover = result ? undefined : handoverOf(ctx, slot, plan);
     // A replacement that this update did not start counts as part of it only if it takes too long.
-    const judged = verdict ?? (handover?.failure ? handover : undefined);
+    const judged = result ?? (handover?.failure ? handover : undefined);
     if (judged) this.#count(judged, 1);
     else if (isOutOfDate(ctx, slot)) this.waiting.add(slot);
     else if (handover) this.busy++;
@@ -227,7 +230,7 @@ class Tally implements UpdateProgress {
     this.noteIfAbsent(slot);
   }
 
-  #count({ doneAt, failure }: SlotVerdict, slots: number): void {
+  #count({ doneAt, failure }: SlotResult, slots: number): void {
     const { options, draft } = this.#plan;
     this.begun += slots;
     if (failure) this.failures.push(failure);

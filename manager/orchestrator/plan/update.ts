@@ -46,7 +46,7 @@ import {
   readProgress,
   type UpdateProgress,
 } from "./update-progress.ts";
-import { isOutOfDate, type UpdateFailure } from "./update-verdict.ts";
+import { isOutOfDate, type UpdateFailure } from "./update-result.ts";
 
 /** Added to a delay that is longer than the monitor period, so that the last task is monitored too. */
 const MONITOR_MARGIN_MS = 1_000;
@@ -120,8 +120,10 @@ function awaitDependencies(ctx: ServiceContext, options: UpdateOptions, draft: D
   const limit = briefDuration(limitMs * NS_PER_MS);
   const text =
     dependencyFailure(ctx) ??
-    (isLate ? `because after ${limit} it is still ${ctx.held}` : missedDeadline(ctx, draft));
-  const message = `update in progress, but ${ctx.held}`;
+    (isLate
+      ? `because after ${limit} it is still ${ctx.dependencyWait}`
+      : missedDeadline(ctx, draft));
+  const message = `update in progress, but ${ctx.dependencyWait}`;
   const obstacle = Obstacle.DEPENDENCY;
   if (text !== undefined) giveUp(ctx, text, draft, obstacle);
   else if (status.message !== message)
@@ -149,7 +151,7 @@ function begin(ctx: ServiceContext, slots: SortedSlots, draft: Draft): ServiceCo
     status?.state === UpdateStatusState.ROLLBACK_STARTED;
   // A service without slots gets new ones only when nothing is held back, so the update has to end.
   const isStuck =
-    ctx.heldBack !== undefined && slots.all.length + (slots.resting ?? []).length === 0;
+    ctx.previousSpecContext !== undefined && slots.all.length + (slots.resting ?? []).length === 0;
   if (!asked && !isStuck && !isAnyOutOfDate(ctx, slots) && !isAnyPrepared(ctx, slots))
     return undefined;
   if (draft.full) return undefined;
@@ -328,8 +330,8 @@ function beginSlots(
   const { parallelism, delayMs, startFirst } = updateOptions(ctx.service);
   draft.awaitRunning();
   // Until the first new task has passed its watch, it is the only one.
-  if (progress.trial === "under way") return;
-  const isWatching = progress.trial === "due";
+  if (progress.firstTaskMonitor === "under way") return;
+  const isWatching = progress.firstTaskMonitor === "due";
   let free = (isWatching ? 1 : parallelism) - progress.busy;
   // The next successors are prepared while the present ones stop and start. Otherwise each pull would lengthen the update.
   const isPreparing = (slot: Slot): boolean => slot.wanted.some(isStoppingFirst);
@@ -354,7 +356,7 @@ function beginSlot(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const kept = slot.wanted.find(isAvailable) ?? slot.wanted.find(isRunning);
   for (const task of slot.wanted)
     if (task !== kept) stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
-  // On a node that was given up, the task stays as the original of a stand-in.
+  // On a node that was given up, the task stays as the original of a provisional replacement.
   if (kept && !startsFirst(ctx, "update", kept) && kept !== originalIn(ctx, slot))
     markStopsFirst(slot, kept, draft);
   placeTask(ctx, slot, draft, updateOrigin(runningUpdate(ctx.service)));

@@ -10,7 +10,7 @@ import {
   unrecordedImageVolumes,
 } from "../../../model/data/image-volumes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
+import { isProvisional, isWanted, stateOf } from "../../../model/task-state.ts";
 import { claimOf, replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
 import { volumeRuntime } from "../../../model/data/volume-mounts.ts";
@@ -26,9 +26,9 @@ import type { CopyDraft, Moment } from "./copy-draft.ts";
 
 /** Whether the replica goes on elsewhere, as when the report comes from a node that was away. */
 function isOvertaken(task: Task, view: StoreView): boolean {
-  if (isStandIn(task)) return true;
+  if (isProvisional(task)) return true;
   if (isWanted(task)) return false;
-  const started = tasksInSlot(view, task).filter((one) => hasStarted(one) && !isStandIn(one));
+  const started = tasksInSlot(view, task).filter((one) => hasStarted(one) && !isProvisional(one));
   return newestOf([task, ...started])?.nodeId !== task.nodeId;
 }
 

@@ -10,7 +10,7 @@ import {
 } from "../../../model/data/copy-state.ts";
 import { leftVolumesOf } from "../../../model/data/task-notes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
+import { isProvisional, isWanted, stateOf } from "../../../model/task-state.ts";
 import {
   claimOf,
   isUsedBy,
@@ -76,7 +76,7 @@ class MountUse {
     // A service without a claim starts on the only copy.
     if (this.#isOneOff) return this.#draft.put(filled);
     // The first change may come as the task stops, when its successor already runs on another node.
-    if (isStandIn(this.#task) || this.#isOvertaken()) return this.#noteSide(filled);
+    if (isProvisional(this.#task) || this.#isOvertaken()) return this.#noteSide(filled);
     for (const other of this.#elsewhere().filter((one) => isUsedBy(one, this.#replica)))
       this.#draft.put(leftBy(other, this.#replica));
     this.#draft.put({ ...usedBy(filled, this.#replica), lastUsedAtMs: this.#moment.nowMs });
@@ -192,7 +192,7 @@ class MountUse {
     const task = this.#task;
     const wasPrepared = task.volumeUse === VolumeUse.ASSIGNED && stateOf(task) > TaskState.RUNNING;
     const hasRun = stateOf(task) === TaskState.COMPLETE || stateOf(task) === TaskState.FAILED;
-    return isStandIn(task) || (wasPrepared && !hasRun);
+    return isProvisional(task) || (wasPrepared && !hasRun);
   }
 
   /** Whether a later task of the replica has started with this mount, as when the report comes from a node that was away. */
@@ -200,7 +200,8 @@ class MountUse {
     const task = this.#task;
     if (task.slot === 0 || isWanted(task)) return false;
     const started = tasksInSlot(this.#draft.view, task).filter(
-      (one) => hasStarted(one) && !isStandIn(one) && possibleSources(one).includes(this.#source),
+      (one) =>
+        hasStarted(one) && !isProvisional(one) && possibleSources(one).includes(this.#source),
     );
     return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;
   }

@@ -4,7 +4,7 @@ import { ServiceDependencyCondition, type ServiceSpec } from "../../../proto/gen
 import { sizedNode, sizedService } from "../scheduler/cases.ts";
 import { NFS, RuleCluster, taskWith } from "./cluster.ts";
 
-describe("a replacement that is no trial, and was held until its dependency ran", () => {
+describe("a replacement that is no preflight task, and was held until its dependency ran", () => {
   let cluster: RuleCluster;
   const { resources } = sizedService("any", { cpus: 2 }).spec!.task!;
   const dependsOn = [{ serviceName: "cache", condition: ServiceDependencyCondition.HEALTHY }];
@@ -26,7 +26,7 @@ describe("a replacement that is no trial, and was held until its dependency ran"
   });
   afterEach(() => cluster.harness.stop());
 
-  it("preempts as a stand-in", async () => {
+  it("preempts as a provisional replacement", async () => {
     await fillNodes({ priority: 5 });
     await cluster.down("n2", "silent");
     await cluster.pass(60);

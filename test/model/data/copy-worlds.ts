@@ -108,7 +108,7 @@ export const worlds = fc.record({
     volumeUse: fc.constantFrom(VolumeUse.NONE, VolumeUse.ASSIGNED, VolumeUse.STARTED),
     neverRan: fc.boolean(),
     hasLeft: fc.boolean(),
-    isStandIn: mostly(false, true),
+    isProvisional: mostly(false, true),
   }),
   name: mostly("data", IMAGE_VOLUME),
   flag: fc.boolean(),
@@ -209,7 +209,7 @@ function runTask(stage: Stage): void {
     meta: { ...META, createdAtMs: stage.world.flag ? 5 : 15 },
     volumeUse: task.volumeUse,
     status: make("TaskStatus", { state: task.state, neverRan, container }),
-    origin: make("TaskOrigin", { leftVolumes, standsInFor: task.isStandIn ? "t0" : "" }),
+    origin: make("TaskOrigin", { leftVolumes, standsInFor: task.isProvisional ? "t0" : "" }),
   });
   stage.draft((draft) => noteUse(one, draft, moment));
 }

@@ -239,9 +239,9 @@ export class History {
       const isBeside = writes.some(
         (one) => one !== write && one.service === service && one.slot === slot,
       );
-      const isStandIn =
+      const isProvisional =
         isBeside && sight.missing.length > 0 && this.model.setup.policy === "start-empty";
-      if (isStandIn || this.#unawaited.has(copy)) this.oracle.stopWaitingFor([row]);
+      if (isProvisional || this.#unawaited.has(copy)) this.oracle.stopWaitingFor([row]);
       const name = `${service}.${slot}`;
       if (!before.has(`${name}/${nodeId}`))
         this.log.push(`    ${name} writes row ${row} on ${nodeId}, which has ${write.seen.length}`);

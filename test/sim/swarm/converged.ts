@@ -259,7 +259,7 @@ function isExcused(task: Task, service: Service): boolean {
   const { spec, preStart, updateStatus } = service;
   const isHalted = preStart?.error || updateStatus?.state === UpdateStatusState.PAUSED;
   if (isHalted && !hasPassed(service, task.spec)) return task.desiredState === TaskState.READY;
-  // A stand-in, and the trial of a task with a priority, may start only when they have a node.
+  // A provisional replacement, and a preflight task with a priority, may start only when they have a node.
   const awaitsNode =
     (task.origin?.standsInFor || task.origin?.isTrial || spec?.priority) && task.nodeId === "";
   // The successor of a global task has its node from the start. Its predecessor runs on until that node accepts it.

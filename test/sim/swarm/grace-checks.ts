@@ -34,7 +34,7 @@ function graceOf(task: Task, { spec }: Service, node: Node): number {
 
 /**
  * No running task is stopped, moved or duplicated because of an absence of its node that is shorter than its grace period.
- * A stand-in never starts on the node of its original.
+ * A provisional replacement never starts on the node of its original.
  */
 export class GraceChecks {
   /** How many tasks with a longer grace period than stateless ones were given up. */

@@ -107,7 +107,8 @@ const STEADY: readonly SwarmRegression[] = [
   },
   {
     seed: "refused-8",
-    about: "a trial took room on a full node, because a manager could not store that it takes none",
+    about:
+      "a preflight task took room on a full node, because a manager could not store that it takes none",
     plan: { refusedOneIn: 8 },
   },
   {

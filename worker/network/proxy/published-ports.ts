@@ -89,7 +89,7 @@ export function publishedPorts(
       // Its program listened on the published port itself. If this node now serves the port, the program has ended.
       const hasEnded = (task: OverlayTask): boolean =>
         task.nodeId === nodeId && task.nodePorts.some(isPublished);
-      const isStandIn = tasks.some(hasEnded);
+      const isProvisional = tasks.some(hasEnded);
       for (const task of tasks) {
         const own = task.nodePorts.find(
           (one) => one.protocol === protocol && one.targetPort === targetPort,
@@ -108,7 +108,7 @@ export function publishedPorts(
         // The proxy does not encrypt, so it may then forward only within this machine.
         if (mustEncrypt && !isHere && !isLoopback(node.underlay)) continue;
         const at = own?.publishedPort ?? port;
-        const mayReturn = isStandIn && at === port;
+        const mayReturn = isProvisional && at === port;
         const isCountedThere = own === undefined;
         const { taskId } = task;
         const host = own?.hostAddresses[0] ?? node.underlay;

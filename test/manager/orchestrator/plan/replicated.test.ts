@@ -43,7 +43,7 @@ const contextOf = (service: Service, now = NOW): ServiceContext => {
     isDirty: dirtyTest(service, node),
     held: "",
     refusal: () => "",
-    heldBack: undefined,
+    previousSpecContext: undefined,
     isGivenUp: (id: string) => isLost(node(id)),
     storedIn: () => [],
     engineHolds: () => new Map(),

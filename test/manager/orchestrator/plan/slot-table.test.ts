@@ -178,7 +178,7 @@ describe("slot table", () => {
             isDirty,
             held: "",
             refusal: () => "",
-            heldBack: undefined,
+            previousSpecContext: undefined,
             isGivenUp: (id: string) => isLost(node(id)),
             storedIn: () => [],
             timeline: timelineAt(NOW),

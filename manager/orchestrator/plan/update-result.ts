@@ -1,5 +1,9 @@
 import { formatDuration, NS_PER_MS } from "../../../lib/units.ts";
-import { isAfterPreemption, isHeld, isStoppingFirst } from "../../../model/replacement-phase.ts";
+import {
+  isAfterPreemption,
+  waitsForDependency,
+  isStoppingFirst,
+} from "../../../model/replacement-phase.ts";
 import {
   createdAt,
   endedByItself,
@@ -43,7 +47,7 @@ export interface PlanOfUpdate {
   readonly turnAt?: number;
 }
 
-export interface SlotVerdict {
+export interface SlotResult {
   /** When the task ran or failed; undefined if it has done neither. */
   readonly doneAt?: number;
   readonly failure?: UpdateFailure;
@@ -74,7 +78,7 @@ export function handoverOf(
   ctx: ServiceContext,
   slot: Slot,
   plan: PlanOfUpdate,
-): SlotVerdict | undefined {
+): SlotResult | undefined {
   const { wanted } = slot;
   if (wanted.length < 2 || !wanted.some((task) => ctx.isDirty(task))) return undefined;
   const successor = successorOf(ctx, slot);
@@ -87,12 +91,12 @@ export function handoverOf(
 }
 
 /** The result of the update's task in `slot`; undefined if there is none. */
-export function verdictOn(
+export function slotResult(
   ctx: ServiceContext,
   slot: Slot,
   update: number,
   plan: PlanOfUpdate,
-): SlotVerdict | undefined {
+): SlotResult | undefined {
   const { steady } = slot;
   if (steady?.update === update && steady.settledAtMs !== 0)
     return { doneAt: ctx.timeline.at(steady.settledAtMs) };
@@ -121,7 +125,7 @@ function judge(
   slot: Slot,
   task: Task,
   plan: PlanOfUpdate,
-): SlotVerdict | undefined {
+): SlotResult | undefined {
   const { options, draft } = plan;
   const { timeline } = ctx;
   const made = createdAt(task, ctx.now);
@@ -150,12 +154,7 @@ function judge(
  * A task that turns unready within the monitor period has failed, even if it recovers. After that period its slot
  * counts as in progress again, so that the update does not stop more old tasks in the meantime.
  */
-function judgeUnready(
-  ctx: ServiceContext,
-  slot: Slot,
-  task: Task,
-  plan: PlanOfUpdate,
-): SlotVerdict {
+function judgeUnready(ctx: ServiceContext, slot: Slot, task: Task, plan: PlanOfUpdate): SlotResult {
   const { origin } = task;
   const since = stateSince(task);
   if (!origin || ctx.timeline.between(origin.settledAtMs, since) > plan.options.failureWindowMs)
@@ -165,7 +164,7 @@ function judgeUnready(
   return turnedUnready(task, ctx.timeline.at(since));
 }
 
-function turnedUnready(task: Task, at: number): SlotVerdict {
+function turnedUnready(task: Task, at: number): SlotResult {
   const why = notReadyReason(task);
   const text = `because task ${task.id} did not stay ready${why && `: ${why}`}`;
   return { doneAt: at, failure: { task, at, overdue: false, text } };
@@ -177,7 +176,7 @@ export function awaitDeadline(
   task: Task,
   since: number,
   { options, draft, turnAt = -Infinity }: PlanOfUpdate,
-): SlotVerdict {
+): SlotResult {
   // The time without room after a preemption is not the fault of the update.
   const waitedUntil = task.nodeId === "" ? ctx.now : stateSince(task);
   const start = isAfterPreemption(task) ? Math.max(since, waitedUntil) : since;
@@ -201,8 +200,8 @@ function noteRunning({ now }: ServiceContext, slot: Slot, task: Task, draft: Dra
   return now;
 }
 
-/** The verdict on a task that has ended too soon. */
-export function earlyEnd(taskId: string, at: number, among: readonly Task[]): SlotVerdict {
+/** The result on a task that has ended too soon. */
+export function earlyEnd(taskId: string, at: number, among: readonly Task[]): SlotResult {
   const text = `due to failure or early termination of task ${taskId}`;
   const task = among.find(({ id }) => id === taskId);
   return { doneAt: at, failure: { task, at, overdue: false, text } };
@@ -211,7 +210,7 @@ export function earlyEnd(taskId: string, at: number, among: readonly Task[]): Sl
 function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure {
   const limit = formatDuration(options.deadlineMs * NS_PER_MS);
   const isPrepared = stateOf(task) === TaskState.READY && task.desiredState === TaskState.READY;
-  const waits = isPrepared || isHeld(task) ? (task.origin?.reason ?? "") : "";
+  const waits = isPrepared || waitsForDependency(task) ? (task.origin?.reason ?? "") : "";
   const why =
     task.origin?.waitsFor ||
     task.status?.err ||

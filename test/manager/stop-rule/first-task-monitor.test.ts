@@ -7,7 +7,7 @@ const { PAUSED, COMPLETED } = UpdateStatusState;
 const WATCHED = { update: make("UpdateConfig", { parallelism: 1, monitorNs: { value: 10 * S } }) };
 const CRASHES = { ends: { state: TaskState.FAILED, afterMs: 8_000 } };
 
-describe("the trial of a release on its first task", () => {
+describe("monitoring the first task of an update", () => {
   let cluster: RuleCluster;
   afterEach(() => cluster.harness.stop());
 

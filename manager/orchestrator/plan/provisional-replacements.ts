@@ -1,5 +1,10 @@
 import { isAbandoned } from "../../../model/stop-rule.ts";
-import { endedByItself, isAvailable, isCompleted, isStandIn } from "../../../model/task-state.ts";
+import {
+  endedByItself,
+  isAvailable,
+  isCompleted,
+  isProvisional,
+} from "../../../model/task-state.ts";
 import { isJob } from "../../../model/workload.ts";
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -10,24 +15,27 @@ import { type Slot } from "./slot.ts";
 import { giveUp } from "./stops.ts";
 
 /**
- * Decides between a task on a lost node and its stand-in. If the stand-in runs first, it takes over. If the node is back
- * first, the stand-in is removed and the original stays.
+ * Decides between a task on a lost node and its provisional replacement. If the provisional replacement runs first, it takes over. If the node is back
+ * first, the provisional replacement is removed and the original stays.
  */
-export function followStandIn(ctx: ServiceContext, slot: Slot, draft: Draft): void {
-  const standIn = slot.wanted.find(isStandIn);
-  if (!standIn?.origin) return;
-  const original = slot.wanted.find(({ id }) => id === standIn.origin?.standsInFor);
-  const hasRun = isAvailable(standIn) || isCompleted(standIn);
+export function followProvisional(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const provisional = slot.wanted.find(isProvisional);
+  if (!provisional?.origin) return;
+  const original = slot.wanted.find(({ id }) => id === provisional.origin?.standsInFor);
+  const hasRun = isAvailable(provisional) || isCompleted(provisional);
   if (original && !hasRun) {
     if (originalIn(ctx, slot) === original) return draft.awaitRunning();
-    if (!isAbandoned(ctx, original)) return giveUp(ctx, slot, standIn, draft, TaskState.REMOVE);
+    if (!isAbandoned(ctx, original)) return giveUp(ctx, slot, provisional, draft, TaskState.REMOVE);
   }
   if (original) giveUp(ctx, slot, original, draft);
-  draft.replace(slot, standIn, { ...standIn, origin: { ...standIn.origin, standsInFor: "" } });
+  draft.replace(slot, provisional, {
+    ...provisional,
+    origin: { ...provisional.origin, standsInFor: "" },
+  });
 }
 
-/** Creates the stand-in for the only task of `slot`, once that task has waited long enough for its node. */
-export function beginStandIn(
+/** Creates the provisional replacement for the only task of `slot`, once that task has waited long enough for its node. */
+export function beginProvisional(
   ctx: ServiceContext,
   slot: Slot,
   draft: Draft,

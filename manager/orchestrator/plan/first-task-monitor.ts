@@ -14,15 +14,10 @@ import type { Task } from "../../../proto/generated.ts";
 import type { ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import { runningUpdate } from "./update-origin.ts";
-import {
-  awaitDeadline,
-  earlyEnd,
-  type PlanOfUpdate,
-  type UpdateFailure,
-} from "./update-verdict.ts";
+import { awaitDeadline, earlyEnd, type PlanOfUpdate, type UpdateFailure } from "./update-result.ts";
 import { endedAsMeant } from "../../../model/completion.ts";
 
-export interface Trial {
+export interface FirstTaskMonitor {
   /** While it is `due`, one slot may begin. While it is `under way`, none may. */
   readonly state: "due" | "under way" | "over";
   readonly failure?: UpdateFailure | undefined;
@@ -32,12 +27,12 @@ export interface Trial {
  * A trial is over when a task has served for the whole watch, or that long after a failure that the update tolerates.
  * @param known a failure that the update has found already
  */
-export function trialOf(
+export function monitorFirstTask(
   ctx: ServiceContext,
   slots: readonly Slot[],
   known: UpdateFailure | undefined,
   plan: PlanOfUpdate,
-): Trial {
+): FirstTaskMonitor {
   const isCurrent = (task: Task): boolean => !ctx.isDirty(task);
   const wanted = slots.flatMap((slot) => slot.wanted.filter(isCurrent));
   const past = slots.flatMap((slot) => slot.past.filter(isCurrent));
