@@ -42,7 +42,7 @@ export function hasEngineFailed(node: Node | undefined): boolean {
 }
 
 /** How long the eviction rate limit delays replacing the tasks of each node with a failed engine; empty unless many have failed. */
-export function engineHolds(nodes: Iterable<Node>): ReadonlyMap<string, number> {
+export function evictionDelays(nodes: Iterable<Node>): ReadonlyMap<string, number> {
   const up = [...nodes].filter((node) => !isLost(node));
   const failed = up.filter(hasEngineFailed).map(({ id }) => id);
   if (!isMassFailure(failed.length, up.length)) return new Map();

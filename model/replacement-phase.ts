@@ -10,9 +10,15 @@ import { storageOf } from "./data/task-storage.ts";
 
 /** What the managers have decided for a task. How far its node has come with that is the observed state. */
 export type ReplacementPhase =
-  /** It is only prepared, and has a priority. It displaces nothing, because it may yet fail to be prepared. */
+  /**
+   * The task has a priority, and is only prepared for now. It preempts nothing yet, because its preparation may still
+   * fail.
+   */
   | "preflight"
-  /** A preflight task on a node that has no room for it. It never starts: once it is prepared, a double replaces it and preempts. */
+  /**
+   * A preflight task on a node that has no room for it. It never starts: once it is prepared, it is replaced with a
+   * task that preempts others.
+   */
   | "preflight without room"
   /** It is only prepared, until the stop rule lets it start. */
   | "preparing"
@@ -23,8 +29,9 @@ export type ReplacementPhase =
   | "stopped";
 
 /**
- * Facts that occur in several phases, and together. A successor may be `blocked` or `held`, which are causes of a wait. The
- * task that it replaces may be `stopping first` or `preempted`. The last two say why a successor exists.
+ * Flags that a task may have in several phases, and in combination. A waiting successor may be `blocked` by its
+ * predecessor's resources, or `held` by a dependency. Its predecessor may be `stopping first` or `preempted`.
+ * `provisional` and `after preemption` say why a successor exists.
  */
 export type Mark =
   | "blocked"
@@ -45,8 +52,8 @@ const UNSTARTED = ["preflight", "preflight without room", "preparing"] as const;
 const WITH_ROOM = ["preflight", "preparing", "started"] as const;
 
 /**
- * All that can happen, which the simulations check for every commit. One exception is not listed: while a manager is too
- * old to store a flag, the store leaves it out.
+ * Every allowed transition. The simulations check each commit against this table. One exception is not listed: while a
+ * manager is too old to store a flag, the store leaves the flag out.
  */
 export const TRANSITIONS: readonly Transition[] = [
   [["new"], "preflight", "it has a priority and reserves resources"],
@@ -82,7 +89,10 @@ export function mayHaveStarted(task: Task): boolean {
   return phase === "started" || phase === "stopped";
 }
 
-/** The scheduler may assign a preflight task to a full node, and a provisional replacement to the original's node just as that node returns. */
+/**
+ * Whether the task may start only once its node is known. The scheduler may assign a preflight task to a full node, and
+ * a provisional replacement to the original's node just as that node returns.
+ */
 export function needsNodeToStart(task: Task): boolean {
   switch (replacementPhase(task)) {
     case "preflight":
@@ -97,7 +107,7 @@ export function needsNodeToStart(task: Task): boolean {
   }
 }
 
-/** Whether the task is `trying`, or has ended in that phase. */
+/** Whether the task is in the phase `preflight without room`, or has ended in it. It reserves nothing on its node. */
 export function takesNoRoom(task: Task): boolean {
   return task.lacksRoom;
 }
@@ -112,7 +122,10 @@ export function waitsForDependency({ desiredState, origin }: Task): boolean {
   return desiredState === TaskState.READY && origin?.held === true;
 }
 
-/** Whether the task runs only until its successor is prepared, which may have its room. It keeps the mark when it stops. */
+/**
+ * Whether the task is replaced stop-first: it runs only until its successor is prepared, and the scheduler may give its
+ * resources to that successor. It keeps the mark when it stops.
+ */
 export function isStoppingFirst(task: Task): boolean {
   return task.stopsFirst;
 }
@@ -122,12 +135,15 @@ export function isAfterPreemption(task: Task): boolean {
   return task.origin?.afterPreemption === true;
 }
 
-/** The origin of a new task, which is a preflight task if it may displace others. */
+/** The origin of a new task. A task that may preempt others begins as a preflight task. */
 export function newOrigin(fields: Fields<TaskOrigin>, mayDisplace: boolean): TaskOrigin {
   return make("TaskOrigin", { ...fields, isTrial: mayDisplace });
 }
 
-/** The origin of the double of a preflight task. It is no longer held, or it would displace nothing. */
+/**
+ * The origin of the preempting task that replaces a preflight task. `held` is cleared, because a task that waits for a
+ * dependency preempts nothing.
+ */
 export function originAfterPreflight(origin: TaskOrigin | null): TaskOrigin | null {
   return origin && { ...origin, isTrial: false, held: false };
 }

@@ -43,9 +43,12 @@ import { isJob } from "./workload.ts";
 
 /** How long a task may fit on no node. */
 const UNPLACED_MS_MAX = 30_000;
-/** How long tasks may keep failing after the last progress. The next failure is the verdict. */
+/** How long tasks may keep failing after the last progress. The first failure after that fails the rollout. */
 const CRASHING_MS_MAX = 120_000;
-/** The orchestrator's monitor period begins a moment after a task's, and its result should be there first. */
+/**
+ * Extra wait during an update. The orchestrator starts monitoring a task a moment after the task starts, and the
+ * update's result should be stored before the rollout is judged.
+ */
 const UPDATE_MARGIN_MS = 1_000;
 /** With more slots than this, only the total is shown, as in Docker. */
 const SLOTS_SHOWN_MAX = 20;
@@ -55,14 +58,14 @@ export interface RolloutView {
   readonly node: { get(id: string): Node | undefined };
 }
 
-/** Who waits for what. */
+/** Describes the caller's wait for the rollout. */
 export interface Wait {
   readonly nowMs: number;
-  /** When the wait began. No time limit counts from earlier. @default only the times of the store count */
+  /** When the wait began. No time limit starts earlier. @default only the times in the store count */
   readonly sinceMs?: number | undefined;
   /**
-   * What the waiting person did to a service. Every rollback undoes an `update`. After `nothing`, the result of an earlier
-   * update is history. @default only a rollback that began by itself is a failure
+   * What the caller did to the service. After `update`, any rollback is a failure. After `nothing`, the result of an
+   * earlier update is ignored. @default only an automatic rollback is a failure
    */
   readonly asked?: (service: Service) => "update" | "nothing" | undefined;
   /** Whether a job with a schedule has to complete its run. @default false */
@@ -72,11 +75,11 @@ export interface Wait {
 interface Slot {
   /** Its number, or for a global service its node's ID. */
   readonly id: number | string;
-  /** The task of the current spec that counts: the one that is wanted, and of two the less advanced. */
+  /** The task of the current spec that represents the slot: the wanted one, and of two wanted ones the less advanced. */
   readonly task: Task | undefined;
   /** Whether `task` has ended, and gets no successor. */
   readonly isOver: boolean;
-  /** Its last task that has ended, if that has failed, and how many have in a row. */
+  /** The slot's last ended task, if that task failed, and the number of failures in a row. */
   readonly crash: { readonly task: Task; readonly times: number } | undefined;
 }
 
@@ -101,12 +104,18 @@ function isUnderWay(task: Task): boolean {
   );
 }
 
-/** One service at one moment. */
+/** Evaluates the rollout of one service at one moment. */
 class Reading {
   readonly service: Service;
-  /** The last time at which the service came nearer to its goal. Others of its stack may need it without saying so. */
+  /**
+   * When the service last made progress. It extends the time limits of the whole stack, whose services may depend on
+   * this one without declaring it.
+   */
   readonly progressMs: number;
-  /** Whether a task is not ready yet, and none has crashed. That only excuses the crashes of other services. */
+  /**
+   * Whether a task is not ready yet, and none has crashed. Meanwhile, crashes of the stack's other services are
+   * tolerated for longer.
+   */
   readonly isWarmingUp: boolean;
   readonly waitsForDependency: boolean;
   readonly #view: RolloutView;
@@ -121,7 +130,7 @@ class Reading {
   readonly #isDirty: (task: Task) => boolean;
   readonly #slots: readonly Slot[];
   readonly #done: readonly Slot[];
-  /** The slots whose task has yet to outlast the failure of its predecessor. */
+  /** The slots with a failed task whose successor has not yet run for the monitor period. */
   readonly #crashing: readonly Slot[];
 
   constructor(view: RolloutView, service: Service, wait: Wait) {
@@ -165,7 +174,10 @@ class Reading {
     this.progressMs = isStarting ? wait.nowMs : this.#past(latest([this.#changedMs, ...ranMs]));
   }
 
-  /** A time of the store is by the leader's clock. If that is far ahead, the start of the wait stands in for it. */
+  /**
+   * Corrects a stored time, which comes from the leader's clock. A time that lies far in the future is replaced with
+   * the start of the wait.
+   */
   #past(atMs: number): number {
     const { nowMs, sinceMs = 0 } = this.#wait;
     return atMs > nowMs + UPDATE_MARGIN_MS ? sinceMs : atMs;
@@ -175,21 +187,25 @@ class Reading {
     return this.#slots.some(({ task }) => task && test(task));
   }
 
-  /** Nothing for a slot that is only history: it was scaled away, or its node no longer gets a task. */
+  /**
+   * Summarizes a slot. Returns `[]` for a slot that is only history: it was scaled away, or its node no longer gets a
+   * task.
+   */
   #slotOf(id: Slot["id"], all: readonly Task[]): Slot | [] {
-    // A task that is cancelled, such as the provisional replacement for one whose node is back, is deleted next.
+    // Skip tasks that are about to be deleted, such as the provisional replacement of a task whose node is back.
     const tasks = all.filter((task) => task.desiredState !== TaskState.REMOVE);
     const isCurrent = (task: Task): boolean => this.#isJob || !this.#isDirty(task);
     const [wanted] = tasks
       .filter((task) => isWanted(task) && isCurrent(task))
       .toSorted((a, b) => a.desiredState - b.desiredState || stateOf(a) - stateOf(b));
-    // Old tasks match the spec again if that returns to an earlier one, so only the newest can stand for its slot.
+    // Old tasks match the spec again after a return to an earlier spec, so only the newest task can represent the slot.
     const newest = newestOf(tasks);
     const isLast =
       newest &&
       isCurrent(newest) &&
       !precedesStart(newest, this.service) &&
-      // Beside a task that still runs, it may be from an earlier attempt at an update that is about to begin again.
+      // If another task is still wanted, the newest one may be left from an earlier attempt at an update that is about
+      // to begin again. Then it counts only if it has the current version.
       (!tasks.some(isWanted) || indexOf(newest.specVersion) === indexOf(this.service.specVersion));
     const task = wanted ?? (isLast && hasEnded(newest) ? newest : undefined);
     const wasCancelled =
@@ -207,7 +223,7 @@ class Reading {
     return { id, task, isOver, crash: hasCrashed ? { task: ended, times } : undefined };
   }
 
-  /** How much longer the running task of `slot` has to stay so. */
+  /** How much longer the task of `slot` has to keep running before it counts as stable. */
   #watchMs({ task, crash }: Slot): number {
     const { spec, updateStatus: update } = this.service;
     if (!task || this.#isJob) return 0;
@@ -216,7 +232,7 @@ class Reading {
       update &&
       (update.completedAtMs > 0 || update.hasConverged) &&
       update.startedAtMs >= this.#changedMs;
-    // A task in a crash loop also runs for a moment.
+    // After a crash the task is always monitored, because a task in a crash loop also runs for a moment.
     if (!crash && (isUntouched || hasPassed)) return 0;
     const ownMs = isUntouched ? 0 : (spec?.update?.monitorNs?.value ?? 0) / NS_PER_MS;
     const periodMs =
@@ -224,7 +240,10 @@ class Reading {
     return this.#past(Math.max(stateSince(task), this.#changedMs)) + periodMs - this.#wait.nowMs;
   }
 
-  /** Whether a rollback has undone what is waited for. One that began before the last change has not. */
+  /**
+   * Whether a rollback has undone the change that the caller waits for. A rollback that began before the last change
+   * has not.
+   */
   get #isUndone(): boolean {
     const { updateStatus: update } = this.service;
     if (!update || !isRolledBack(this.service) || this.#asked === "nothing") return false;
@@ -290,7 +309,7 @@ class Reading {
     }));
   }
 
-  /** The state that follows without a time limit. */
+  /** The state of the rollout before the time limits of {@link limited} are applied. */
   rollout(): Rollout {
     const { spec, updateStatus: update, holds } = this.service;
     const given = this.#isJob ? importedCompletions(this.service) : undefined;
@@ -306,7 +325,7 @@ class Reading {
     });
     const running = { ...base, state: "running" };
     const failed = (reason: string): Rollout => ({ ...base, state: "failed", reason });
-    // A script may go on to work on the data of a service that it has stopped.
+    // A stopped service is done only when all its tasks have ended, because a script may go on to work on its data.
     if (this.#isIdle) return this.#tasks.some(isOnNode) ? base : running;
     if (isWaiting(this.service) || (spec?.schedule && !this.#wait.awaitsSchedules)) return running;
     const isConverged = total > 0 && (this.#isJob ? done >= total : done === total);
@@ -330,7 +349,8 @@ class Reading {
       return { ...base, watchMs, trouble: this.#trouble() };
     }
     const over = this.#slots.flatMap(({ task, isOver }) => (task && isOver ? task : []));
-    // A backup or a move starts its replicas again by itself. A restore that was cut off may not.
+    // After a backup or a move, the held replicas start again by themselves. After an interrupted restore, whose holds
+    // are pinned, they may not.
     const goesOn =
       isUpdating(this.service) || (holds.length > 0 && !holds.some(({ isPinned }) => isPinned));
     if (goesOn || over.length === 0 || over.length + (this.#isJob ? 0 : done) !== total)
@@ -401,7 +421,8 @@ export function rolloutsOf(
       own.state === "converging" ? reading.limited(own, stack) : own,
     );
   }
-  // A service that waits for a failed one shares its verdict. The loop also visits the entries that it adds.
+  // A service that waits for a failed dependency fails too. The loop also visits the entries that it adds, so failures
+  // propagate.
   const needs = readings.flatMap(({ service, waitsForDependency }) =>
     (waitsForDependency ? (service.spec?.dependsOn ?? []) : []).map(({ serviceName }) => ({
       serviceName,

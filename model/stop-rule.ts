@@ -45,7 +45,7 @@ export type StopCause =
   | "preemption"
   /** Its volumes are moved, backed up or restored. */
   | "copy"
-  /** It is to be rejected, which tells the swarm that it has ended before it really has. */
+  /** The task is to be marked REJECTED, which makes it count as ended before its node has stopped it. */
   | "rejection"
   /** Not voluntary: a user has removed its slot, or the swarm has given up on its node. */
   | "loss";
@@ -58,11 +58,14 @@ export interface Stop {
   readonly successor?: Task | undefined;
   /** The earlier tasks of its slot. @default none */
   readonly earlier?: readonly Task[];
-  /** The successor has had its time, and the task waits for it no longer. @default false */
+  /** The wait for the successor has timed out, so the task may stop without it. @default false */
   readonly isOutOfTime?: boolean;
   /** How many other tasks must be available, instead of the service's own limit. */
   readonly minimum?: number;
-  /** For an update: how many other slots are down, and why, unless it is for the update itself. @default none */
+  /**
+   * For an update: how many other slots are down, and the causes for those that the update did not take down itself.
+   * @default none
+   */
   readonly down?: { readonly size: number; readonly causes: ReadonlyMap<unknown, string> };
 }
 
@@ -71,7 +74,7 @@ export interface Start {
   readonly task: Task;
   /** The other tasks of its slot. */
   readonly others: readonly Task[];
-  /** It has waited long for a predecessor that was told to stop. @default false */
+  /** The wait for a predecessor that was told to stop has timed out. @default false */
   readonly isOutOfTime?: boolean;
 }
 
@@ -81,19 +84,22 @@ export type SlotId = number | string;
 /** Why an update must not stop a task that still serves a site or port for another service. */
 export interface HandoverHold {
   readonly reason: string;
-  /** Whether that service may be waiting for this very update. */
+  /** Whether the other service may in turn be waiting for this update, which would be a deadlock. */
   readonly isCircular: boolean;
 }
 
 export interface RuleContext extends DataContext {
   readonly volumes: VolumeLookup;
   /** Why no task of the service may start yet; empty if they may. */
-  readonly held: string;
+  readonly dependencyWait: string;
   /** Whether the task has yet to wait for the delay of its restart policy. */
   readonly isDelayed: (task: Task) => boolean;
   /** See {@link availableSlots}. It reads all running tasks, so it is called only when it matters. */
   readonly available: () => ReadonlySet<SlotId>;
-  /** The tasks that may still write to the storage of `task`: of removed services, and of database servers that have given it up. */
+  /**
+   * The tasks of other services that may still write to the storage of `task`: those of removed services, and of
+   * database servers that no longer mount it.
+   */
   readonly formerWriters: (task: Task) => readonly Task[];
   readonly handoverHold: (task: Task) => HandoverHold | undefined;
   /** Whether some running task {@link isUnconfirmed}. Called only for stops that have to wait, or have had to. */
@@ -131,22 +137,27 @@ export function permits(permit: Permit | undefined, task: Task): boolean {
 type Subject = Pick<DataContext, "service" | "cluster">;
 
 /**
- * Whether no successor may run beside the task, whatever order the spec names: it would share the task's implicit volumes, or
- * lack what the task still writes there. Only a service that may start empty takes that risk, for files that are unchanged.
+ * Whether no successor may overlap with the task, whatever update order the spec names. The successor would share the
+ * task's implicit volumes, or miss what the task still writes there. Only a service that may start without its data
+ * accepts that risk, and only for volumes whose files are unchanged.
  */
 function mustRunAlone({ service, cluster }: Subject, task: Task): boolean {
   if (hasWaitPolicy(service.spec, cluster)) return hasImplicitVolumes(task);
   return hasImageVolumes(task) || fileVolumesOf(task).length > 0;
 }
 
-/** Whether the successor of `task` starts while `task` still runs. It does not once the other order has begun. */
+/**
+ * Whether the successor of `task` starts while `task` still runs. False once a stop-first replacement of `task` has
+ * begun.
+ */
 export function startsFirst(subject: Subject, cause: StopCause, task: Task): boolean {
   if (isStoppingFirst(task) || mustRunAlone(subject, task)) return false;
   const { service } = subject;
   if (cause === "update") return updateOptions(service).startFirst;
   const { update } = service.spec ?? {};
   if (update?.order === UpdateConfigOrder.START_FIRST) return true;
-  // One writer. Docker's default order cannot be told from a chosen one, so any update configuration counts for a drain.
+  // Writable storage allows only one writer, so it means stop-first. For a drain, any update configuration means
+  // stop-first too, because Docker's default order cannot be told from a chosen one.
   return !storageOf(task.spec).isWritable && (cause === "rebalance" || !update);
 }
 
@@ -198,7 +209,10 @@ export function isAbandoned(ctx: DataContext, { nodeId, spec }: Task): boolean {
   return isLost(host) && (isVacated(host) || ctx.isGivenUp(nodeId, spec));
 }
 
-/** The shared storage that only this task is meant to write to. Several replicas that mount the same are made for that. */
+/**
+ * The shared storage that only this task is meant to write to. Storage that several replicas mount at once is assumed
+ * to support several writers, and is left out.
+ */
 export function exclusiveShares(
   { service, volumes }: Pick<RuleContext, "service" | "volumes">,
   task: Task,
@@ -214,7 +228,7 @@ export function exclusiveShares(
   return atOnce <= 1 ? shared : shared.filter(isPerSlot);
 }
 
-/** Whether the task's successor waits until a user says that the task's machine is off. */
+/** Whether the task's successor waits until a user confirms, with `swarm node evict`, that the task's machine is off. */
 export function waitsForEviction(
   ctx: Pick<RuleContext, "service" | "cluster" | "volumes">,
   task: Task,
@@ -252,11 +266,12 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
       ? wait("one-writer", "the task has to be replaced in order")
       : undefined;
   }
-  // Only a running task is worth keeping, and a loss is not a choice that waiting could change.
+  // Only a running task is protected, and waiting cannot prevent a loss.
   if (cause === "loss" || stateOf(task) !== TaskState.RUNNING) return undefined;
   const isSucceeded = successor !== undefined && serves(successor, ctx.node);
   const hold = cause === "update" ? ctx.handoverHold(task) : undefined;
-  // In a circle, a successor that needs this stop to start would wait for itself.
+  // If the two services wait for each other, the hold applies only once the successor serves. A successor that needs
+  // this stop to start would otherwise deadlock.
   if (hold && (isSucceeded || !hold.isCircular)) return wait("stay-available", hold.reason);
   // A successor that serves has taken over, so nothing is lost.
   if (isSucceeded) return undefined;
@@ -282,8 +297,8 @@ function successorObstacle(ctx: RuleContext, stop: Stop, successor: Task): Wait 
   const overlaps = successor.desiredState > TaskState.READY || mayRunBeside(ctx, stop.task);
   // A successor that may run beside the task has to serve first, unless the task itself is in its way.
   if (overlaps && !isBlocked(successor)) return wait("prepare-first", "the successor is not ready");
-  // Otherwise there is a gap, which should be short: the successor has got as far as it can without the stop, and
-  // nothing else would delay its start.
+  // Without an overlap there is a gap in service. Keep it short: stop only when the successor has got as far as it can
+  // without the stop, and nothing else would delay its start.
   const isPrepared = stateOf(successor) === TaskState.READY || needsStopToPrepare(stop, successor);
   return isPrepared
     ? (silentWriterAmong(ctx, stop.earlier ?? []) ?? startPrecondition(ctx, successor))
@@ -350,8 +365,8 @@ function silentWriterAmong(ctx: RuleContext, tasks: readonly Task[]): Wait | und
 
 function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   const { task } = start;
-  // A service that was renamed, or removed and deployed again, has its predecessors in another one.
-  // Those may not have been told to stop yet.
+  // After a service was renamed, or removed and deployed again, the task's predecessors belong to another service.
+  // Treat them as told to stop, even if they are not yet, so that no overlap is allowed.
   const former = ctx.formerWriters(task).map((one) => ({ ...one, desiredState: TaskState.REMOVE }));
   const others = former.length === 0 ? start.others : [...start.others, ...former];
   return (
@@ -367,7 +382,8 @@ function predecessorObstacle(
   start: Start,
   others: readonly Task[],
 ): Wait | undefined {
-  // The order of a slot's tasks differs between plans, and the message must not.
+  // Name the task with the lowest id. The order of a slot's tasks differs between plans, and the message must stay the
+  // same.
   let first: string | undefined;
   for (const other of others) {
     const isInTheWay = mayStillRun(ctx, other) && !mayOverlap(ctx, start, other);
@@ -377,8 +393,9 @@ function predecessorObstacle(
 }
 
 /**
- * A predecessor that is still wanted stays until its successor runs, if the two may overlap. One that was told to stop
- * may hang, and only a service that says start-first goes on without it.
+ * Whether the task may start while `other` still runs. A predecessor that is still wanted may overlap if the order is
+ * start-first. One that was told to stop may hang: after the timeout, only a start-first service starts without waiting
+ * for it.
  */
 function mayOverlap(ctx: RuleContext, start: Start, other: Task): boolean {
   if (isWanted(other)) return mayRunBeside(ctx, other);
@@ -388,8 +405,9 @@ function mayOverlap(ctx: RuleContext, start: Start, other: Task): boolean {
 }
 
 /**
- * A predecessor that was given up may still run when its node returns, and the scheduler may put the task right there.
- * A start cannot be taken back, so it is decided only when the task's node is known.
+ * Delays the start of a writer until it has a node. An abandoned predecessor may still run when its node returns, and
+ * the scheduler may put the task on that very node. A start cannot be undone, so it is decided only when the node is
+ * known.
  */
 function placementObstacle(task: Task, others: readonly Task[]): Wait | undefined {
   const isOpen = task.nodeId === "" && storageOf(task.spec).isWritable;

@@ -92,7 +92,10 @@ export function isStranded(task: Task): boolean {
   return (task.origin?.movedTaskId ?? "") !== "" && stateOf(task) < TaskState.ASSIGNED;
 }
 
-/** Whether the node has registered at some time. A manager has a description before that, with only `storable`. */
+/**
+ * Whether the node's agent has ever registered. Checks the hostname, because a manager has a description with only
+ * `storable` before that.
+ */
 export function hasRegistered(node: Node | undefined): boolean {
   return Boolean(node?.description?.hostname);
 }

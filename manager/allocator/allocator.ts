@@ -17,8 +17,8 @@ import { Isolation } from "../store/isolation.ts";
 import { heldNetworks } from "../store/schema.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { holdingNow, holdingOfService, holdingOfTask } from "./address-pool.ts";
-import { AddressCache } from "./address-cache.ts";
+import { holdingNow, holdingOfService, holdingOfTask } from "./allocations.ts";
+import { AllocationCache } from "./allocation-cache.ts";
 import { NodeAllocator } from "./node-allocator.ts";
 import { lacksFixed, planEndpoint, planTask, type PlanState } from "./plan-addresses.ts";
 import { PortSpace } from "./ports.ts";
@@ -33,7 +33,7 @@ const RETRIES_AT_ONCE = 100;
 
 const FAILING = 'the allocator fails for this service: see "swarm doctor"';
 
-/** How often the address pool is compared with the store, milliseconds. */
+/** How often the allocations are compared with the store, milliseconds. */
 export const RECLAIM_PERIOD_MS = 600_000;
 
 /**
@@ -49,7 +49,7 @@ class Allocator implements Controller {
   readonly #modules: WithStore<"clock" | "log">;
   readonly isolation: Isolation;
   readonly #ports = new PortSpace();
-  readonly #cache: AddressCache;
+  readonly #cache: AllocationCache;
   readonly #subnets: SubnetAllocator;
   readonly #nodes: NodeAllocator;
   readonly #scarcity = new ScarcityWarnings();
@@ -66,7 +66,7 @@ class Allocator implements Controller {
   constructor(modules: WithStore<"clock" | "log">) {
     this.#modules = modules;
     this.isolation = new Isolation({ loop: "allocator", kind: "service" }, modules);
-    this.#cache = new AddressCache(modules.store);
+    this.#cache = new AllocationCache(modules.store);
     this.#subnets = new SubnetAllocator(this.#cache, modules.log);
     this.#nodes = new NodeAllocator(this.#cache, modules);
   }
@@ -109,7 +109,7 @@ class Allocator implements Controller {
     const { clock, store, log } = this.#modules;
     if (!this.#hasReadTasks) {
       await inSlices(store.scan("task"), (task) => this.#readTask(task), clock, signal);
-      // Nothing may be allocated from a pool that lacks some tasks.
+      // Nothing may be allocated until the addresses of all tasks are known.
       signal.throwIfAborted();
       this.#hasReadTasks = true;
     }
@@ -122,25 +122,25 @@ class Allocator implements Controller {
     this.#tasks.clear();
     await this.#allocateTasks(tasks, signal);
     const waitMs = await this.#nodes.allocate(signal);
-    this.#scarcity.warn(this.#cache.pool, store.view, log);
+    this.#scarcity.warn(this.#cache.allocations, store.view, log);
     return Math.min(this.#reclaimAtMs - clock.monotonic(), waitMs);
   }
 
   #readTask(task: Task): void {
-    this.#cache.pool.readTask(task);
+    this.#cache.allocations.readTask(task);
     if (this.#isUnallocated(task, this.#modules.store.view)) this.#tasks.add(task.id);
   }
 
   #markNetwork(network: Network): void {
     if (!isOverlay(network)) return;
-    this.#cache.pool.putNetwork(network);
+    this.#cache.allocations.putNetwork(network);
     this.#subnets.mark(network);
     this.#scarcity.markPools();
     if (network.spec?.ingress) this.#nodes.markAll();
   }
 
   #networkRemoved({ id }: Network): void {
-    this.#cache.pool.removeNetwork(id);
+    this.#cache.allocations.removeNetwork(id);
     this.#subnets.remove(id);
     this.#scarcity.markPools();
     this.#nodes.markAll();
@@ -164,8 +164,8 @@ class Allocator implements Controller {
 
   #noteService(service: Service): void {
     this.#ports.hold(service);
-    this.#cache.pool.put(holdingOfService(service, this.#modules.store.view));
-    this.#cache.pool.keepFixed(service.id, service);
+    this.#cache.allocations.put(holdingOfService(service, this.#modules.store.view));
+    this.#cache.allocations.keepFixed(service.id, service);
     if (lacksFixed(service, this.#modules.store.view)) this.#lacking.add(service.id);
     else this.#lacking.delete(service.id);
     this.#nodes.notePublisher(service.id, usesIngress(service.spec?.endpoint));
@@ -176,8 +176,8 @@ class Allocator implements Controller {
 
   #serviceRemoved({ id }: Service): void {
     this.#ports.release(id);
-    this.#cache.pool.put(holdingNow(`service/${id}`, this.#modules.store.view));
-    this.#cache.pool.keepFixed(id, undefined);
+    this.#cache.allocations.put(holdingNow(`service/${id}`, this.#modules.store.view));
+    this.#cache.allocations.keepFixed(id, undefined);
     this.#blocked.delete(id);
     this.#lacking.delete(id);
     this.#nodes.notePublisher(id, false);
@@ -186,7 +186,7 @@ class Allocator implements Controller {
 
   #handoverChanged(id: string): void {
     const { view } = this.#modules.store;
-    this.#cache.pool.put(holdingNow(`service/${id}`, view));
+    this.#cache.allocations.put(holdingNow(`service/${id}`, view));
     this.#nodes.notePublisher(`handover/${id}`, openPorts(view.handover.get(id)).length > 0);
   }
 
@@ -197,12 +197,12 @@ class Allocator implements Controller {
 
   #taskChanged(task: Task, old: Task | undefined, isGone: boolean): void {
     if (isGone) {
-      if (task.networks.length > 0) this.#cache.pool.remove(`task/${task.id}`);
+      if (task.networks.length > 0) this.#cache.allocations.remove(`task/${task.id}`);
       if (stateOf(task) === TaskState.NEW) this.#waiting.put(task.id, undefined);
       return;
     }
     const isSame = old && heldNetworks(old) === heldNetworks(task) && old.nodeId === task.nodeId;
-    if (task.networks.length > 0 && !isSame) this.#cache.pool.put(holdingOfTask(task));
+    if (task.networks.length > 0 && !isSame) this.#cache.allocations.put(holdingOfTask(task));
     if (stateOf(task) === TaskState.NEW && !old) this.#tasks.add(task.id);
   }
 
@@ -216,7 +216,7 @@ class Allocator implements Controller {
 
   #planState(view: StoreView): PlanState {
     const whyNoSubnet = (id: string): string | undefined => this.#subnets.whyNoSubnet(id);
-    return { view, pool: this.#cache.pool, ports: this.#ports, whyNoSubnet };
+    return { view, allocations: this.#cache.allocations, ports: this.#ports, whyNoSubnet };
   }
 
   /**
@@ -224,8 +224,8 @@ class Allocator implements Controller {
    * free.
    */
   #takeFreed(): readonly string[] {
-    const freed = [...this.#cache.pool.freed];
-    this.#cache.pool.freed.clear();
+    const freed = [...this.#cache.allocations.freed];
+    this.#cache.allocations.freed.clear();
     if (freed.length === 0) return freed;
     for (const id of [...this.#blocked.keys(), ...this.#lacking]) this.#services.add(id);
     this.#nodes.retry();
@@ -240,7 +240,7 @@ class Allocator implements Controller {
     const specific = [...this.#waiting.of(specificOf(networkId))];
     await this.#allocateTasks(specific, signal);
     for (const tasks of this.#waiting.batches(networkId, RETRIES_AT_ONCE)) {
-      if ((this.#cache.pool.network(networkId)?.room ?? 0) <= 0) return;
+      if ((this.#cache.allocations.network(networkId)?.room ?? 0) <= 0) return;
       await this.#allocateTasks(tasks, signal);
     }
   }
@@ -344,7 +344,7 @@ class Allocator implements Controller {
   #reclaim(view: StoreView): void {
     const { clock, log } = this.#modules;
     this.#reclaimAtMs = clock.monotonic() + RECLAIM_PERIOD_MS;
-    for (const { owner, addresses } of this.#cache.pool.reclaim(view))
+    for (const { owner, addresses } of this.#cache.allocations.reclaim(view))
       log.warn(
         { owner, addresses: addresses.map(({ cidr }) => cidr) },
         "freed addresses that no object holds",

@@ -4,8 +4,8 @@ import { clashOf } from "../../model/used-subnets.ts";
 import type { Network, Node } from "../../proto/generated.ts";
 import type { WithStore } from "../store/controller.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { holdingOfNode } from "./address-pool.ts";
-import type { AddressCache } from "./address-cache.ts";
+import { holdingOfNode } from "./allocations.ts";
+import type { AllocationCache } from "./allocation-cache.ts";
 import { NodeAttachments } from "./node-attachments.ts";
 
 /** Nodes written in one transaction. Few, because the dispatcher writes nodes as well and would cause conflicts. */
@@ -15,7 +15,7 @@ const NODES_PER_TRANSACTION_MAX = 50;
 const RACE_WAIT_MS = 1_000;
 
 export class NodeAllocator {
-  readonly #cache: AddressCache;
+  readonly #cache: AllocationCache;
   readonly #modules: WithStore<"clock" | "log">;
   /** Services that publish ports in ingress mode. While there are any, every node is attached to the ingress network. */
   readonly #publishers = new Set<string>();
@@ -25,7 +25,7 @@ export class NodeAllocator {
   readonly #clashes = new Map<string, string>();
   #allNodesMarked = true;
 
-  constructor(cache: AddressCache, modules: WithStore<"clock" | "log">) {
+  constructor(cache: AllocationCache, modules: WithStore<"clock" | "log">) {
     this.#cache = cache;
     this.#modules = modules;
   }
@@ -49,10 +49,10 @@ export class NodeAllocator {
   changed(node: Node, old: Node | undefined, isGone: boolean): void {
     if (old) this.#attachments.changed(old, isGone ? undefined : node);
     if (isGone) {
-      this.#cache.pool.removeNode(node);
+      this.#cache.allocations.removeNode(node);
       this.#clashes.delete(node.id);
     } else {
-      this.#cache.pool.putNode(node);
+      this.#cache.allocations.putNode(node);
       this.#nodes.add(node.id);
     }
   }
@@ -62,8 +62,8 @@ export class NodeAllocator {
     const { store, clock } = this.#modules;
     if (this.#allNodesMarked) for (const { id } of store.view.node.all()) this.#nodes.add(id);
     this.#allNodesMarked = false;
-    for (const id of this.#cache.pool.moved) this.#nodes.add(id);
-    this.#cache.pool.moved.clear();
+    for (const id of this.#cache.allocations.moved) this.#nodes.add(id);
+    this.#cache.allocations.moved.clear();
     for (const id of this.#attachments.expired(clock.monotonic())) this.#nodes.add(id);
     const ids = [...this.#nodes];
     this.#nodes.clear();
@@ -92,10 +92,10 @@ export class NodeAllocator {
     if (node.description?.networking?.overlays) {
       const ingress = this.#publishers.size > 0 ? ingressOf(tx.view.network.all()) : undefined;
       if (ingress && !this.#isKeptOff(ingress, node)) wanted.add(ingress.id);
-      for (const networkId of this.#cache.pool.networksOn(id)) wanted.add(networkId);
+      for (const networkId of this.#cache.allocations.networksOn(id)) wanted.add(networkId);
     }
     const attachments = this.#attachments.plan(node, wanted, {
-      pool: this.#cache.pool,
+      allocations: this.#cache.allocations,
       nowMs: clock.monotonic(),
       onLack: (network, reason) =>
         log.warn({ node: id, network, reason }, "a node has no address on a network"),

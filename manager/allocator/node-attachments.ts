@@ -1,6 +1,6 @@
 import { make } from "../../proto/codec.ts";
 import type { NetworkAttachment, Node } from "../../proto/generated.ts";
-import type { AddressPool } from "./address-pool.ts";
+import type { Allocations } from "./allocations.ts";
 
 /**
  * How long a node keeps its address on a network that it no longer uses, milliseconds. A task that returns within
@@ -47,23 +47,23 @@ export class NodeAttachments {
     node: Node,
     wanted: ReadonlySet<string>,
     {
-      pool,
+      allocations,
       nowMs,
       onLack,
     }: {
-      readonly pool: AddressPool;
+      readonly allocations: Allocations;
       readonly nowMs: number;
       readonly onLack: (networkId: string, reason: string) => void;
     },
   ): readonly NetworkAttachment[] | undefined {
     const kept = node.attachments.filter(({ networkId }) => {
       const isUsed = wanted.has(networkId);
-      return this.#isKept(`${node.id}/${networkId}`, isUsed, pool.network(networkId), nowMs);
+      return this.#isKept(`${node.id}/${networkId}`, isUsed, allocations.network(networkId), nowMs);
     });
     const added: NetworkAttachment[] = [];
     this.lacking.delete(node.id);
     for (const networkId of wanted) {
-      const network = pool.network(networkId);
+      const network = allocations.network(networkId);
       if (!network || kept.some((attachment) => attachment.networkId === networkId)) continue;
       const address = network.pick({ owner: `node/${node.id}`, kind: "node", nodeId: node.id }, "");
       if (typeof address === "string") {

@@ -16,13 +16,13 @@ import { wantedEndpoint } from "../../model/endpoint.ts";
 import { addressesOn, chosenNetworkIds, givenAddresses } from "../../model/fixed-addresses.ts";
 import { ingressOf, isOverlay, usesIngress } from "../../model/overlay.ts";
 import type { StoreView } from "../store/tables.ts";
-import type { AddressPool } from "./address-pool.ts";
+import type { Allocations } from "./allocations.ts";
 import type { Holder, Refused } from "./network-addresses.ts";
 import { planPorts, type PortSpace } from "./ports.ts";
 
 export interface PlanState {
   readonly view: StoreView;
-  readonly pool: AddressPool;
+  readonly allocations: Allocations;
   readonly ports: PortSpace;
   /** Why a network has no subnet; undefined if that has not been determined yet. */
   readonly whyNoSubnet: (networkId: string) => string | undefined;
@@ -59,7 +59,7 @@ function overlaysOf(
 }
 
 function pick(
-  { pool, whyNoSubnet }: PlanState,
+  { allocations, whyNoSubnet }: PlanState,
   { network, config }: Membership,
   holder: Holder,
 ): string | NoAddress {
@@ -67,7 +67,7 @@ function pick(
   const [asked = ""] = config.addresses
     .filter((address) => network.ipv6 || !address.includes(":"))
     .toSorted((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
-  const addresses = pool.network(network.id);
+  const addresses = allocations.network(network.id);
   const name = network.spec?.annotations?.name ?? "";
   const picked = addresses
     ? addresses.pick(holder, asked)
@@ -98,7 +98,7 @@ export function planTask(
     if (typeof address !== "string") return address;
     const { network, config } = membership;
     const { aliases, driverOpts } = config;
-    const ipv6 = state.pool.network(network.id)?.ipv6With(address) ?? "";
+    const ipv6 = state.allocations.network(network.id)?.ipv6With(address) ?? "";
     const addresses = ipv6 === "" ? [address] : [address, ipv6];
     attachments.push({ networkId: network.id, addresses, aliases, driverOpts });
   }
@@ -109,13 +109,13 @@ export function planTask(
 function planFixed(
   service: Service,
   network: Network,
-  { view, pool }: PlanState,
+  { view, allocations }: PlanState,
 ): readonly string[] {
   const { fixedAddresses = [], task = null } = service.spec ?? {};
   if (fixedAddresses.length === 0 || !chosenNetworkIds(task).includes(network.id)) return [];
   const had = givenAddresses(service.endpoint, network.id);
   const isFree = (address: string): boolean =>
-    pool.network(network.id)?.isAssigned(address, `service/${service.id}`) === false &&
+    allocations.network(network.id)?.isAssigned(address, `service/${service.id}`) === false &&
     ![...view.service.all()].some(({ endpoint }) =>
       givenAddresses(endpoint, network.id).includes(address),
     );
@@ -166,7 +166,7 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
     if (typeof addr !== "string") return addr;
     // No DNS name resolves to a virtual address on the ingress network.
     const isNamed = !network.spec?.ingress;
-    const ipv6 = isNamed ? (state.pool.network(network.id)?.ipv6With(addr) ?? "") : "";
+    const ipv6 = isNamed ? (state.allocations.network(network.id)?.ipv6With(addr) ?? "") : "";
     virtualIps.push({ networkId: network.id, addr, ipv6, fixed });
   }
   const endpoint: Endpoint = { spec, ports, virtualIps };

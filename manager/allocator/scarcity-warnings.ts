@@ -4,7 +4,7 @@ import { usageOfPools } from "../../model/address-pools.ts";
 import { subnetsOfNetworks, subnetsOfNodes } from "../../model/used-subnets.ts";
 import type { SubnetUsage } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import type { AddressPool } from "./address-pool.ts";
+import type { Allocations } from "./allocations.ts";
 
 export class ScarcityWarnings {
   /** Networks and pools that were scarce at the last check. */
@@ -18,9 +18,9 @@ export class ScarcityWarnings {
   }
 
   /** Warns once when less than a tenth of a network's addresses or of a pool's subnets is free. */
-  warn(pool: AddressPool, view: StoreView, log: Logger): void {
+  warn(allocations: Allocations, view: StoreView, log: Logger): void {
     const scarce = new Map<string, () => void>();
-    for (const [network, { name, free, capacity }] of pool.scarce)
+    for (const [network, { name, free, capacity }] of allocations.scarce)
       scarce.set(network, () =>
         log.warn(
           { network, name, free, capacity },

@@ -2,14 +2,14 @@ import { isSwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import { subnetsOfNetworks, subnetsOfNodes } from "../../model/used-subnets.ts";
 import type { Network } from "../../proto/generated.ts";
-import type { AddressCache } from "./address-cache.ts";
+import type { AllocationCache } from "./allocation-cache.ts";
 import { missingSubnets, planNetwork, vxlanIdsOf } from "./plan-network.ts";
 
 /** Why a network of a new cluster has no subnet yet. Resolves itself. */
 const NO_NODE_DESCRIBED = "no node has reported yet which addresses it uses";
 
 export class SubnetAllocator {
-  readonly #cache: AddressCache;
+  readonly #cache: AllocationCache;
   readonly #log: Logger;
   readonly #networks = new Set<string>();
   /** Overlays that lack a subnet, with the reason. Retried when networks or nodes change. */
@@ -17,7 +17,7 @@ export class SubnetAllocator {
   /** The VXLAN id assigned last. */
   #vxlanId = 0;
 
-  constructor(cache: AddressCache, log: Logger) {
+  constructor(cache: AllocationCache, log: Logger) {
     this.#cache = cache;
     this.#log = log;
   }
@@ -77,7 +77,7 @@ export class SubnetAllocator {
           cluster,
           older: others.filter(({ ipam }) => ipam),
           networks: subnetsOfNetworks(others),
-          left: this.#cache.pool.subnets,
+          left: this.#cache.allocations.subnets,
           nodes: subnetsOfNodes(nodes),
           vxlanIds: new Set(others.flatMap(({ driverState }) => vxlanIdsOf(driverState))),
           lastVxlanId: this.#vxlanId,

@@ -25,7 +25,10 @@ function writesToDirectory(task: Task): boolean {
   return hasRun && isWanted(task) && storageOf(task.spec).writtenPaths.length > 0;
 }
 
-/** Notes where each replica has the directories, if they have them on several nodes. Returns whether they run on several. */
+/**
+ * Records which node has each replica's copy of a bind-mounted directory, if the replicas have written to that path on
+ * several nodes. Returns whether the service's writers currently run on several nodes.
+ */
 function recordDivision(tx: Transaction, service: Service): boolean {
   const lookup = volumeLookupOf(tx.view);
   const first = replicaOf(service, 1);
@@ -35,12 +38,14 @@ function recordDivision(tx: Transaction, service: Service): boolean {
   const lasts = [...groupBy(tasks, ({ slot }) => slot).values()]
     .flatMap((slot) => lastWithDirectories(service, slot.filter(hasStarted)) ?? [])
     .filter(({ hasOutdatedDirectories }) => !hasOutdatedDirectories);
-  // Replicas that share a directory leave it one by one, which does not divide them.
+  // Replicas that share a directory move to another node one by one. Ignore the nodes that they have left, or the move
+  // would look like separate copies.
   const left = new Set(lasts.flatMap(leftDirectoriesOf).map(({ nodeId }) => nodeId));
   const name = nameOf(service);
   for (const path of storageAt(first, lookup).directories.filter((one) => common.includes(one))) {
     const users = lasts.filter((task) => storageAt(task, lookup).directories.includes(path));
-    // A known division follows only the tasks that run, so that an old one cannot undo a user's choice.
+    // Once the copies are recorded, only running tasks update the record, so that an old task cannot undo a user's
+    // choice of node.
     const isKnown = lookup.directory(path)?.replicas.some((one) => one.service === name);
     const kept = new Set(users.map(({ nodeId }) => nodeId).filter((id) => !left.has(id)));
     if (!isKnown && kept.size < 2) continue;
@@ -66,21 +71,24 @@ function record(tx: Transaction, task: Task, isSpread: boolean): void {
     if (reportOn(lookup.node(nodeId), askedPath(source))?.isNetwork)
       recordDirectory(tx, askedPath(source), null);
   if (!service || !hasOneNode(service, lookup)) return;
-  // Replicas that were spread earlier have a directory each, and none of those is the current one.
+  // Replicas that already run on several nodes have a copy each, so no single node is recorded as having the directory.
   if (!hasOneTask(service) && isSpread) return;
   for (const path of storageAt(task, lookup).directories)
-    // A run may be the first to write there, but it does not decide which copy is the current one.
+    // A one-off run may create the record of a directory, but never changes which node has the current copy.
     if (path === askedPath(path) && !(service.isOneOff && lookup.directory(path)))
       recordDirectory(tx, path, { nodeId, hostname: hostnameOf(nodeId, lookup.node) });
 }
 
-/** The directories that the task has for itself, because its service's replicas are not kept on one node. */
+/** The directories of which the task has its own copy, because its service's replicas are not kept on one node. */
 function separateOf(view: StoreView, task: Task, service: Service): readonly string[] {
   const lookup = volumeLookupOf(view);
   return hasOneNode(service, lookup) ? [] : storageAt(task, lookup).directories;
 }
 
-/** Notes where tasks write to directories, for the time when the tasks are gone, or a share is mounted nowhere. */
+/**
+ * Records on which nodes tasks write to bind-mounted directories. The records locate the data after the tasks are gone,
+ * and identify a network share even while no node has it mounted.
+ */
 class DirectoryRecords implements Controller {
   readonly kinds = ["task", "node"] as const;
   readonly #modules: WithStore;
@@ -103,7 +111,7 @@ class DirectoryRecords implements Controller {
     for (const { id, spec } of view.service.all())
       if (storageOf(spec?.task).writtenPaths.length > 0) {
         this.#add(view.task.by("running", id));
-        // Replicas that do not run may have been spread too.
+        // Stopped replicas may have written on several nodes too. Queuing any one task gets the whole service checked.
         const [any] = view.task.by("service", id);
         if (any) this.#dirty.add(any.id, true);
       }

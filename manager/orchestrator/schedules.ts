@@ -83,7 +83,7 @@ class Schedules implements Controller {
     try {
       return planSchedule(service, { tasks, rule, now: clock.now() });
     } catch (error) {
-      // The queue sets the job aside, and reports it.
+      // With fault tracking, the work queue isolates the failing job and reports it.
       if (faults) throw error;
       // An invalid schedule must not stop the other jobs.
       log.warn({ serviceId: service.id, reason: messageOf(error) }, "schedule cannot be read");

@@ -27,8 +27,8 @@ import { finishStop, planStopped } from "./plan/stopped.ts";
 const SLICE_TASKS_MAX = 5_000;
 
 /**
- * After a plan that fit all its changes, a service rests for one millisecond per this many tasks. Events are batched
- * meanwhile: otherwise a large service would be read again for each task's status report.
+ * After a plan that fit all its changes, a large service is not planned again (it "rests") for one millisecond per this
+ * many tasks. Events are batched meanwhile: otherwise the service would be read again for each task's status report.
  */
 const TASKS_PER_REST_MS = 100;
 /** Smaller services do not rest. */
@@ -71,7 +71,7 @@ export class ServiceController implements Controller {
   readonly #rests = new Map<string, { readonly untilMs: number; isDue: boolean }>();
   readonly #dependents = new Dependents();
   #looksForStrays = false;
-  /** The services that were large at the start, until their tables are filled. */
+  /** The services that were large when the controller started, until their slot tables have been filled in slices. */
   readonly #unread = new Set<string>();
   readonly #tables = new Map<string, SlotTable>();
   readonly #node: NodeLookup;
@@ -112,7 +112,7 @@ export class ServiceController implements Controller {
     } else if (event.kind === "volumeCopy") {
       this.#markWaiting(event.object);
     } else if (event.kind === "handover") {
-      this.#markGiver(event.object.id);
+      this.#markHandoverSource(event.object.id);
     } else if (event.kind === "cluster" && event.object.spec !== event.old?.spec) {
       // The grace periods may have changed.
       for (const service of this.#modules.store.view.service.all()) this.#markOwned(service);
@@ -269,7 +269,7 @@ export class ServiceController implements Controller {
       this.#markDependents(task.serviceAnnotations?.name ?? "");
     const service = this.#modules.store.view.service.get(task.serviceId);
     if (!service && this.#modules.store.view.handover.get(task.serviceId))
-      this.#markGiver(task.serviceId);
+      this.#markHandoverSource(task.serviceId);
     if (!service || !this.#owns(service)) return;
     const awaitsRunning = this.#triggers.get(service.id)?.awaitsRunning ?? false;
     if (isTaskChange(event, awaitsRunning, this.#node)) this.#markAfterRest(service.id);
@@ -280,25 +280,31 @@ export class ServiceController implements Controller {
     const { view } = this.#modules.store;
     for (const task of view.task.by("node", event.object.id)) {
       this.#tables.get(task.serviceId)?.review(task);
-      if (view.handover.get(task.serviceId)) this.#markGiver(task.serviceId);
+      if (view.handover.get(task.serviceId)) this.#markHandoverSource(task.serviceId);
       this.#markDependents(task.serviceAnnotations?.name ?? "");
       if (!this.#mode.perNode) this.#markOwned(view.service.get(task.serviceId));
     }
     if (this.#mode.perNode) for (const service of view.service.all()) this.#markOwned(service);
-    // Their tasks may be waiting for the data on that node.
+    // Services with a timer may have tasks that wait for the data on the removed node.
     if (event.change === ChangeKind.REMOVE)
       for (const id of this.#triggers.keys()) this.#markAfterRest(id);
   }
 
-  /** A service with a task that waits for its data always has a wake-up time. */
+  /**
+   * Queues the services that mount `copy` and may be waiting for it. Such a service always has a timer, so only those
+   * in `#triggers` are checked.
+   */
   #markWaiting(copy: VolumeCopy): void {
     if (this.#triggers.size === 0) return;
     for (const { id } of volumeLookupOf(this.#modules.store.view).mounting(copy))
       if (this.#triggers.has(id)) this.#markAfterRest(id);
   }
 
-  /** A removed service has no mode any more, so its tasks are strays. */
-  #markGiver(id: string): void {
+  /**
+   * Queues the source service of a handover of sites or ports. If that service is removed it has no mode, so the
+   * controller that ends stray tasks takes it.
+   */
+  #markHandoverSource(id: string): void {
     const service = this.#modules.store.view.service.get(id);
     if (service ? this.#owns(service) : this.#mode.endsStrays) this.#dirty.add(id, true);
   }

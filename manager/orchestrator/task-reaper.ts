@@ -22,7 +22,7 @@ const REAP_BATCH_SLOTS_MAX = 1_000;
 /** Slots checked between two turns of the event loop. */
 const REAP_SLICE_SLOTS_MAX = 2_000;
 
-/** Whether a service that changed or was removed may keep fewer tasks than before. */
+/** Whether a change or the removal of a service frees ended tasks that were kept to record the nodes of its data. */
 function keepsOthers({
   object: service,
   old,

@@ -61,7 +61,7 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
     if (volumeNodeId !== task.volumeNodeId || volumeWait !== task.volumeWait) return replace(false);
   }
   const host = ctx.node(task.volumeNodeId);
-  // The files in another replica's image volumes do not hold this one.
+  // Files in the image volumes of another replica do not bind this replica to the node.
   const hasOthers = isSticky(ctx.service) || storageOf(ctx.service.spec?.task).kind === "node";
   const stays = staysWithImageData(ctx, imageVolumes) || (hasOthers && staysWithData(ctx));
   // The scheduler decides about a binding to a node that was removed.
@@ -82,7 +82,8 @@ export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): voi
   const host = task && ctx.node(dataNodeBefore(task));
   if (!task || !host || task.volumeNodeId !== "" || task.nodeId === host.id) return;
   if (!isSchedulable(host) || refusingConditions(host, task.spec).length > 0) return;
-  // A time in the future comes from a clock that was ahead, and would count as a change for every new task.
+  // Retry only if the node has changed since the task was created. A change time in the future comes from a clock that
+  // was ahead, and would count as a change for every new task.
   const changedAtMs = host.meta?.updatedAtMs ?? 0;
   if (changedAtMs <= createdAt(task, ctx.now) || changedAtMs > ctx.now) return;
   if (bindingNow(ctx, slot).volumeNodeId !== host.id) return;
@@ -106,25 +107,30 @@ export function returnToImageData(ctx: ServiceContext, slot: Slot, draft: Draft)
   placeTask(ctx, slot, draft, task.origin);
 }
 
-/** When the node will have refused the task for long enough, or otherwise when to check again. */
+/**
+ * When the task may give up waiting for `host`, the node with its data, which has refused it. While the task must keep
+ * waiting, returns the time of the next check.
+ */
 function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): number {
   const { status } = host;
   const isRefused = stateOf(task) === TaskState.PENDING && task.status?.err !== "";
-  // A hung engine's containers still run, and one that belongs to a removed service may be writing to the data.
+  // The containers of a hung engine still run. One of them, such as that of a removed service, may be writing to the
+  // data.
   const isHung = conditionsOf(host).some(({ reason }) => reason === "engine-hung");
   const isPreempting = task.status?.refusingFilter === PREEMPTION;
   const mayOpen = isBlocked(task) || isPreempting || isOccupied(ctx, slot) || isHung;
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)
     return ctx.now + DATA_NODE_WAIT_MS;
   const isUnhealthy = refusingConditions(host, task.spec).length > 0;
-  // A directory is left only if its node fails. No data is left for a file that a user has forgotten to copy.
+  // A task leaves its bind-mounted directory behind only if the node fails. Nor does it leave its data because a bind
+  // source is missing: the user may have forgotten to copy that file to the node.
   const isKept =
     directoriesBefore(task) !== undefined ||
     missingSources(task.spec, host, ctx.volumes).some(({ isUnmounted }) => !isUnmounted);
   if (isKept && !isUnhealthy) return ctx.now + DATA_NODE_WAIT_MS;
   const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];
   const graceMs = isUnhealthy ? graceOf({ ...ctx, spec: task.spec }, gracesOf(ctx.cluster)) : 0;
-  const waitMs = Math.max(DATA_NODE_WAIT_MS, graceMs, ctx.engineHolds().get(host.id) ?? 0);
+  const waitMs = Math.max(DATA_NODE_WAIT_MS, graceMs, ctx.evictionDelays().get(host.id) ?? 0);
   const until = Math.max(...changes.map((atMs) => ctx.timeline.deadline(atMs, waitMs)));
   return Math.min(until, ctx.now + DATA_NODE_WAIT_MS);
 }

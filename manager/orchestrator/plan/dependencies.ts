@@ -3,7 +3,7 @@ import type { Unmet } from "../../../model/dependencies.ts";
 import { ServiceDependencyCondition, type Service } from "../../../proto/generated.ts";
 
 /** Why no task of a service may start now: names the first of its unmet dependencies. Empty if there are none. */
-export function heldText([first]: readonly Unmet[]): string {
+export function dependencyWaitText([first]: readonly Unmet[]): string {
   if (!first) return "";
   const { serviceName, condition } = first.dependency;
   if (first.failure !== "") return `held because service ${serviceName} ${first.failure}`;

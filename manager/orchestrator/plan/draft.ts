@@ -135,8 +135,8 @@ export class Draft {
   }
 
   /**
-   * Raises the task's desired state to `desired`, which ends it. A task that is new in this draft is dropped. One that
-   * runs needs a permit of the stop rule: see `stop` in stops.ts.
+   * Raises the task's desired state to `desired`, which ends it. A task that is new in this draft is dropped. A running
+   * task needs a permit from the stop rule (model/stop-rule.ts), which guards data and availability.
    */
   end(slot: Slot, task: Task, desired: TaskState, permit?: Permit): void {
     if (task.desiredState >= desired) return;
@@ -150,7 +150,7 @@ export class Draft {
     this.#write(task, ended);
   }
 
-  /** Like {@link end}, for a task whose service is being removed. No rule keeps such a task. */
+  /** Like {@link end}, for a task whose service is being removed. The stop rule does not apply, so no permit is needed. */
   endStray(task: Task, desired: TaskState): void {
     this.#write(task, { ...task, desiredState: desired });
   }

@@ -36,9 +36,10 @@ export const SHUTDOWN_START_WAIT_MS = 60_000;
 export const DRAIN_ATTEMPTS_MAX = 5;
 
 /**
- * Moves running tasks away from nodes that are drained, shut down or no longer suit them. `unsettled` holds the slots that
- * may have such tasks. Each gets a successor first, and stops when the rule allows it. Waits for a successor are limited, so
- * that the node becomes empty. Only `skep.min-available` holds a task for longer.
+ * Moves running tasks away from nodes that are drained, shut down or no longer meet their constraints. `unsettled` has
+ * the slots that may have such tasks. Each task gets a successor first, and stops when the stop rule
+ * (model/stop-rule.ts) allows it. The wait for a successor is limited, so that the node becomes empty. Only
+ * `skep.min-available` keeps a task running for longer.
  */
 export function planDrain(
   ctx: ServiceContext,
@@ -75,7 +76,8 @@ function beginMove(ctx: ServiceContext, slot: Slot, draft: Draft): void {
 }
 
 function hasHadItsTime(ctx: ServiceContext, task: Task, successor: Task, draft: Draft): boolean {
-  // The successor is that of an update, which has its own deadline. If it fails, the task gets one of its own release.
+  // During an update the successor has the new spec, and the update's deadline applies instead of the drain's. If the
+  // update fails, the drained task gets another successor with its own spec.
   const isForUpdate = isUpdating(ctx.service) && ctx.isDirty(task);
   if (isForUpdate && !isShuttingDown(ctx.node(task.nodeId))) return false;
   const attempts = restartsOf(ctx, successor) - restartsOf(ctx, task);
@@ -83,9 +85,9 @@ function hasHadItsTime(ctx: ServiceContext, task: Task, successor: Task, draft: 
 }
 
 /**
- * How many other tasks must be available before `task` stops. The service's own limit holds however long that takes, unless
- * the drain was forced or the machine goes down anyway. In those cases, and for the last task of a service without a limit,
- * the task waits only while another one is coming.
+ * How many other tasks must be available before `task` stops. The service's `skep.min-available` applies without a time
+ * limit, unless the drain was forced or the machine shuts down anyway. In those cases, and for the last task of a
+ * service without a minimum, the task waits only while another slot is about to become available.
  */
 function minimumFor(
   ctx: ServiceContext,
@@ -103,7 +105,8 @@ function minimumFor(
     (stateOf(other) < TaskState.RUNNING || isUnready(other)) &&
     !awaitsLostData(ctx, other) &&
     !isWaitOver(ctx, task, other, draft);
-  // A successor whose own predecessor still runs adds nothing, and two such slots would wait for each other.
+  // Only slots without an available task count. A successor whose predecessor still runs adds no availability, and two
+  // such slots would wait for each other.
   const isFilling = (slot: Slot): boolean =>
     slot !== own && !slot.wanted.some(isAvailable) && slot.wanted.some(isComing);
   return slots.some(isFilling) ? minimum : 0;

@@ -32,11 +32,11 @@ export function planEnforceNode(view: StoreView, node: Node, now: number): reado
   if (node.spec?.availability !== NodeAvailability.ACTIVE) return [];
   const rejected: Task[] = [];
   const room = roomOf(node);
-  const tasks = [...view.task.by("node", node.id)].filter(isHeld).sort(byAge);
+  const tasks = [...view.task.by("node", node.id)].filter(occupiesNode).sort(byAge);
   for (const task of tasks) {
     const service = view.service.get(task.serviceId);
     const spec = awaitsUpdate(task, service) ? task.spec : (service?.spec?.task ?? task.spec);
-    // A task that is only prepared may be meant for the room of another one.
+    // A task that is only prepared does not count: it may be waiting to take over the resources of another task.
     const needsRoom = task.desiredState !== TaskState.READY;
     const fits =
       nodeFits(node, spec?.placement?.constraints ?? []) && (!needsRoom || take(room, task));
@@ -52,7 +52,10 @@ function awaitsUpdate({ specVersion }: Task, service: Service | undefined): bool
   return isUpdating(service) || isHalted(service) || lastGood(service) !== undefined;
 }
 
-/** The successor of a rejected task starts while the node still stops it. If the rule forbids that, `planDrain` moves the task. */
+/**
+ * Whether the stop rule allows a rejection. The successor of a rejected task starts while the node is still stopping
+ * the task, which is unsafe for a task that writes data. `planDrain` moves such tasks instead.
+ */
 function mayBeRejected(task: Task, service: Service | undefined, view: StoreView): boolean {
   if (!service || isJob(service.spec)) return true;
   return decide(ruleContextOf(service, view), { kind: "stop", cause: "rejection", task }).isAllowed;
@@ -62,12 +65,12 @@ function mayBeRejected(task: Task, service: Service | undefined, view: StoreView
 export function planEnforceVolume(view: StoreView, volume: Volume, now: number): readonly Task[] {
   if (volume.spec?.availability !== NodeAvailability.DRAIN) return [];
   return [...view.task.by("volume", volume.id)]
-    .filter(isHeld)
+    .filter(occupiesNode)
     .map((task) => rejectedTask(task, now, VOLUME_MESSAGE, VOLUME_REASON));
 }
 
 /** Whether the task occupies its node and can be evicted from it. */
-function isHeld(task: Task): boolean {
+function occupiesNode(task: Task): boolean {
   const state = stateOf(task);
   if (state < TaskState.ASSIGNED || state >= TaskState.COMPLETE) return false;
   return task.desiredState >= TaskState.ASSIGNED && task.desiredState <= TaskState.COMPLETE;

@@ -1,4 +1,7 @@
-/** What a new service waits for before it is placed, so that `firstNodeOf` has all the facts. */
+/**
+ * Delays the first placement of a new service until the facts that decide its node are known: which nodes have its bind
+ * sources, and where the services run that it has to share a node with (its linked services).
+ */
 import { createdPaths, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { bindSourcesOf, owesReport } from "../../../model/data/bind-sources.ts";
 import { nodeOfService } from "../../../model/data/first-node.ts";
@@ -18,16 +21,19 @@ const STACK_QUIET_MS = 1_000;
 /** How long a new service waits for the rest of its stack, and for a linked service to get a node. */
 const LINKS_WAIT_MS = 10_000;
 
-/** How often a waiting service is checked. What it waits for does not mark it. */
+/** How often a waiting service is planned again. Polling is needed because the awaited facts raise no event for it. */
 export const PLACEMENT_CHECK_MS = 50;
 
-/** Whether the service is not planned yet, because the facts that decide where its tasks go are about to arrive. */
+/** Whether planning the service has to wait, because the facts that decide where its tasks go are about to arrive. */
 export function awaitsPlacementFacts(ctx: ServiceContext, view: StoreView): boolean {
   if (view.node.size > 1) return awaitsReports(ctx, view) || awaitsLinked(ctx, view);
   return createdPaths(ctx.service.spec?.annotations?.labels).length > 0 && awaitsReports(ctx, view);
 }
 
-/** If the first answer decided, all replicas would go to the quickest node. */
+/**
+ * Whether a reachable node has yet to report which of the service's bind sources it has. Without this wait, all
+ * replicas would go to the node that answers first.
+ */
 function awaitsReports({ service, now, timeline }: ServiceContext, view: StoreView): boolean {
   // An update that has begun has waited already.
   if (service.updateStatus) return false;
@@ -38,7 +44,10 @@ function awaitsReports({ service, now, timeline }: ServiceContext, view: StoreVi
   return false;
 }
 
-/** Of new services that are linked, the oldest is placed first, on a node that suits them all. The others follow it. */
+/**
+ * Whether the service waits for a linked service. Of new linked services, the oldest is placed first, on a node that
+ * suits them all, and the others follow it there.
+ */
 function awaitsLinked(ctx: ServiceContext, view: StoreView): boolean {
   const { service, now, timeline } = ctx;
   const ageOf = ({ meta }: Service): number => now - timeline.at(meta?.createdAtMs ?? 0);

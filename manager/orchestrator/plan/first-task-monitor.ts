@@ -1,6 +1,7 @@
 /**
- * The trial of a release on its first task. It reads all tasks of the current spec, and not only those that the update has
- * created: the first one may be moved or lose its node, and scaling a service resumes its paused update as a new one.
+ * Monitors the first task of an update alone, so that a broken release replaces only one replica. It reads all tasks of
+ * the current spec, not only those that the update has created: the first task may be moved or lose its node, and
+ * scaling a service resumes its paused update as a new update.
  */
 import { newestOf } from "../../../model/newest-task.ts";
 import {
@@ -18,13 +19,14 @@ import { awaitDeadline, earlyEnd, type PlanOfUpdate, type UpdateFailure } from "
 import { endedAsMeant } from "../../../model/completion.ts";
 
 export interface FirstTaskMonitor {
-  /** While it is `due`, one slot may begin. While it is `under way`, none may. */
+  /** While it is `due`, the update may begin one slot. While it is `under way`, the update may begin no further slot. */
   readonly state: "due" | "under way" | "over";
   readonly failure?: UpdateFailure | undefined;
 }
 
 /**
- * A trial is over when a task has served for the whole watch, or that long after a failure that the update tolerates.
+ * Monitoring is over when a task of the current spec has served for `firstWatchMs`, or that long after a failure that
+ * the update tolerates.
  * @param known a failure that the update has found already
  */
 export function monitorFirstTask(
@@ -59,7 +61,10 @@ function watchedSince({ node, timeline }: ServiceContext, task: Task): number {
   return Math.max(timeline.at(stateSince(task)), timeline.at(backAtMs));
 }
 
-/** For how long a task that has ended is known to have served. A successor inherits `settledAtMs`, which then says nothing about it. */
+/**
+ * For how long an ended task is known to have served; 0 if unknown. A `settledAtMs` (first seen running) from before
+ * the task's creation was inherited from its predecessor, and does not count.
+ */
 function lifeMs({ node, timeline, now }: ServiceContext, task: Task): number {
   const { settledAtMs = 0, updateFailedTask = "" } = task.origin ?? {};
   if (!hasEnded(task) || settledAtMs === 0 || updateFailedTask !== "") return 0;

@@ -43,7 +43,8 @@ export function planGlobal(
 }
 
 /**
- * Stops the task of a node that is held, and starts it again once the hold is released.
+ * Applies the service's holds, each of which keeps the task of one node stopped for work on its data. Starts the task
+ * again once its hold is released.
  * @returns whether the service's holds have changed, so that nothing else may write it in this step
  */
 function planNodeHolds(
@@ -67,7 +68,10 @@ function planNodeHolds(
   return true;
 }
 
-/** Stops the tasks of a node that the service no longer belongs on. They have no successor, but the service may have a limit. */
+/**
+ * Stops the tasks on a node that the service no longer belongs on. They get no successor, but the service's
+ * `skep.min-available` may delay the stop.
+ */
 function leave(ctx: ServiceContext, slot: Slot, node: Node, draft: Draft): void {
   if (isLost(node) || isShuttingDown(node) || node.isDrainForced) return endAll(ctx, slot, draft);
   for (const task of slot.wanted) if (!draft.full) stop(ctx, slot, { cause: "drain", task }, draft);

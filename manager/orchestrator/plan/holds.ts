@@ -14,17 +14,19 @@ import { stop } from "./stops.ts";
 import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 
 /**
- * Stops the replicas that are held, and starts those that were released on the node with their data, whatever the
- * restart policy says.
+ * Applies the service's holds, each of which keeps one replica stopped while its volumes are moved, backed up or
+ * restored. Once a hold is released, starts the replica on the node with its data, whatever the restart policy says.
  * @returns whether the service's holds have changed, so that nothing else may write it in this step
  */
 export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): boolean {
   const { service } = ctx;
   for (const { slot: number, nodeId, isReleased } of service.holds) {
-    // That of a global service gets here only while the service is stopped, so it has nothing to stop or to start.
+    // Slot 0 is the hold of a global service. It gets here only while the service is stopped, so no task has to stop or
+    // start.
     if (number === 0) continue;
     const slot = slotAt(slots, BY_NUMBER, number);
-    // The rule was asked about the service's limit when the hold was taken, and a user may have overruled that.
+    // `minimum: 0`, because `skep.min-available` was checked when the hold was taken, and a user may have overruled it
+    // then.
     for (const task of isReleased ? [] : slot.wanted)
       stop(ctx, slot, { cause: "copy", task, minimum: 0 }, draft);
     // A hold may be released before its task was ever stopped.
@@ -34,9 +36,10 @@ export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): bool
     const reason = "started again after an operation on its volumes or a restore of the swarm";
     const origin = make("TaskOrigin", { reason, ...notes });
     const task = { ...newTask(at, slot, TaskState.READY, origin), ...binding };
-    // It ran a moment ago, so it does not wait for its dependencies. Those that share its volumes may be held too.
-    const started = startedIfAllowed({ ...at, held: "" }, slot, task);
-    // In a stopped service, the task only records the node.
+    // The replica ran a moment ago, so it does not wait for its dependencies. Dependencies that share its volumes may
+    // still be stopped by holds of their own.
+    const started = startedIfAllowed({ ...at, dependencyWait: "" }, slot, task);
+    // In a stopped service the task is not started. It only records which node has the replica's data.
     draft.create(slot, service.spec?.stopped ? task : started);
     draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   }

@@ -25,7 +25,7 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
     { service: ctx.service, spec: task.spec, hasImageData: hasFiles },
     gracesOf(ctx.cluster),
   );
-  const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);
-  // Other nodes may recover, which lifts the eviction rate limit.
+  const waitMs = Math.max(graceMs, ctx.evictionDelays().get(task.nodeId) ?? 0);
+  // Check again soon: other nodes may recover, which lifts the eviction rate limit and shortens the wait.
   return Math.min(waitMs === Infinity ? waitMs : after(waitMs), ctx.now + EVICTION_INTERVAL_MS);
 }

@@ -29,7 +29,7 @@ export function planReplicatedJob(
   const run = presentRun(ctx, slots, BY_NUMBER, draft);
   // An init step is never repeated or moved: the user decides whether half a migration may run again.
   if (ctx.service.stepOf === "") planRestarts(ctx, run.values(), draft);
-  // One that waits for its data has not begun, and follows that data to another node.
+  // An init step that waits for its data has not begun, so it may follow that data to another node.
   else if (mustWait(ctx)) for (const slot of run.values()) endDataWait(ctx, slot, draft);
   planStarts(ctx, run.values(), draft);
   if (!hasRun(ctx)) return;

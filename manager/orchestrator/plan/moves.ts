@@ -28,7 +28,7 @@ import { isUpdating, updateOptions, type UpdateOptions } from "../../../model/up
 export const MOVE_PLACE_WAIT_MS = 60_000;
 
 /** How long a move waits for the dependencies of its service, counted from the request. */
-export const MOVE_HELD_WAIT_MS = 60_000;
+export const MOVE_DEPENDENCY_WAIT_MS = 60_000;
 
 /**
  * Moves running tasks to the nodes that `task.move` names, start-first: creates the successor for that node, and
@@ -95,7 +95,7 @@ function follow(
     draft.wake(until);
     return true;
   }
-  // A successor that runs is not ready, so the rule has nothing to keep.
+  // The successor is overdue, so end it. Even if it runs it is not ready, so stopping it costs no availability.
   if (!stop(ctx, slot, { cause: "update", task: successor }, draft)) return true;
   refuse(slot, task, errorOf(successor, "its successor did not run in time"), draft);
   return true;
@@ -143,11 +143,11 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
 
 /**
  * Why the dependencies of the service prevent the move: a successor may not start while they are not met. Empty
- * during {@link MOVE_HELD_WAIT_MS}, as they may be met again soon.
+ * during {@link MOVE_DEPENDENCY_WAIT_MS}, as they may be met again soon.
  */
 function unmetDependency(ctx: ServiceContext, task: Task, draft: Draft): string {
   if (ctx.dependencyWait === "") return "";
-  const until = ctx.timeline.deadline(task.move?.requestedAtMs ?? 0, MOVE_HELD_WAIT_MS);
+  const until = ctx.timeline.deadline(task.move?.requestedAtMs ?? 0, MOVE_DEPENDENCY_WAIT_MS);
   if (ctx.now >= until) return ctx.dependencyWait;
   draft.wake(until);
   return "";

@@ -1,4 +1,4 @@
-/** Runs the steps that precede a service's tasks, each as a job with one task. */
+/** Runs a service's init steps, such as migrations, before its tasks start. Each step runs as a job with one task. */
 import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import {
@@ -32,7 +32,7 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
 import { contextOf, type ServiceContext } from "./service-context.ts";
 
-/** How often a step's job is checked. Its events do not mark the service. */
+/** How often a step's job is polled. Events of the job do not trigger a plan for the service that waits for it. */
 const CHECK_MS = 500;
 /** How long a step may run, unless the service has `skep.update.deadline`. */
 export const STEP_MS_MAX = 3_600_000;
@@ -44,13 +44,16 @@ interface Step {
   readonly status: PreStartStatus;
   readonly job: Service | undefined;
   readonly task: Task | undefined;
-  /** Has the grace periods of the job. */
+  /** The plan context of the step's job, whose grace periods decide when its node is given up. */
   readonly jobContext: ServiceContext;
 }
 
 type Change = Partial<PreStartStatus> | undefined;
 
-/** Returns whether it has changed the service, so that nothing else may write it in this transaction. */
+/**
+ * Begins the next init step, or records the result of the current one. Returns whether it has changed the service, so
+ * that nothing else may write the service in this transaction.
+ */
 export function planPreStart(ctx: ServiceContext, view: StoreView, draft: Draft): boolean {
   const { service } = ctx;
   if (!service.preStart && !awaitsSteps(service)) return false;
@@ -87,7 +90,7 @@ function afterLateSuccess({ updateStatus }: Service): UpdateStatus | null {
   };
 }
 
-/** Notes that the current spec needs no more steps. */
+/** Adds the current spec to `passed`, the specs whose init steps are done, once it needs no more steps. */
 function record(service: Service, status: PreStartStatus): Change {
   const task = service.spec?.task;
   const digest = digestOf(task);
@@ -100,7 +103,10 @@ function isUnstarted(task: Task | undefined): boolean {
   return !task || task.desiredState === TaskState.READY || stateOf(task) < TaskState.ASSIGNED;
 }
 
-/** Writing the task makes the transaction fail if the task has been started meanwhile. */
+/**
+ * Removes the step's job. The task is written too, so that the transaction fails if the task has been started
+ * meanwhile.
+ */
 function removeJob({ job, task }: Step, draft: Draft): void {
   if (job) draft.removeService(job);
   if (task && task.desiredState < TaskState.REMOVE) draft.endStray(task, TaskState.REMOVE);
@@ -139,7 +145,7 @@ function failureOf(
   const limit = briefDuration(limitMs * NS_PER_MS);
   return runs
     ? `it is still running after ${limit}`
-    : `it has not started within ${limit}: ${err || jobContext.held || message}`;
+    : `it has not started within ${limit}: ${err || jobContext.dependencyWait || message}`;
 }
 
 /** Begins the next step, if one is due. A failed step's job is kept for its logs until the user retries it or changes the service. */
@@ -151,9 +157,11 @@ function proceed(ctx: ServiceContext, step: Step, draft: Draft): Change {
   const mayEndLate = step.job !== undefined && task !== undefined && !hasEnded(task);
   if (mayEndLate) draft.wake(ctx.now + CHECK_MS);
   if (isSame && status.error !== "") return undefined;
-  // The failure outlasts a rollback meanwhile, so that deploying that spec again cannot start the step a second time.
+  // The failed step may still be running. Keep its failure through a rollback, so that deploying its spec again cannot
+  // start the step a second time.
   if (mayEndLate && !awaitsSteps(service)) return undefined;
-  // If that spec is deployed again, its steps start over.
+  // The spec has changed. Forget the progress of the earlier spec, so that its steps start over if it is deployed
+  // again.
   if (!isSame && status.digest !== "") return { digest: "" };
   if (task && mayStillRun(step.jobContext, task)) {
     draft.wake(ctx.now + CHECK_MS);

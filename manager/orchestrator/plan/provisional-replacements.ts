@@ -47,6 +47,7 @@ export function beginProvisional(
   const tried = newestOf(slot.past, (task) => endedByItself(task) && isLater(task));
   if (mayRestart(tried ?? original, ctx.service))
     placeTask(ctx, slot, draft, originAfter(ctx, original));
-  // A task that is never restarted is kept while its node may come back, unless a job waits for it to end.
+  // The restart policy allows no replacement. Keep the original in case its node returns, unless a replacement has
+  // already failed or a job waits for the original to end.
   else if (tried || isJob(ctx.service.spec)) giveUp(ctx, slot, original, draft);
 }

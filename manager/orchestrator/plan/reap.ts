@@ -19,7 +19,8 @@ export function planReap(view: StoreView, tasks: Iterable<Task>, draft: Draft): 
   const rest: Task[] = [];
   const slot = [...tasks];
   const service = view.service.get(slot[0]?.serviceId ?? "");
-  // These are kept when the service is scaled down, so that the slot returns to its node after a scale-up.
+  // The tasks that record where the slot's data is. They survive a scale-down, so that the slot returns to that node
+  // after a scale-up.
   const records = [
     volumeRecordOf(slot, service, view),
     service && !service.pendingDelete ? lastWithDirectories(service, slot) : undefined,
@@ -38,7 +39,8 @@ export function planReap(view: StoreView, tasks: Iterable<Task>, draft: Draft): 
   const last = old.at(-1);
   const isFollowed = (task: Task): boolean => orderOf(task) >= (last ? orderOf(last) : 0);
   if (!rest.some((task) => isLive(task) && isFollowed(task))) old.pop();
-  // Until its successor has started, the last task that did shows that this is no new release (model/dependencies.ts).
+  // Keep the last task that started. Dependency checks (model/dependencies.ts) use it to tell a restart from a new
+  // release, which waits for stricter conditions.
   const lastStarted = service?.spec?.dependsOn.length ? newestOf(rest, hasStarted) : undefined;
   for (const task of old.slice(0, rest.length - limit)) {
     if (draft.full) return;
@@ -51,7 +53,10 @@ export function slotOf(view: StoreView, task: Task): Iterable<Task> {
   return task.serviceId === "" ? [task] : view.task.by("slot", slotKey(task));
 }
 
-/** The task that records where a slot's volumes are, if the service is sticky or the volume records do not cover it. */
+/**
+ * The task to keep because it records which node has the slot's volumes. Needed if the service is sticky, or if the
+ * swarm's volume records do not cover the slot yet.
+ */
 function volumeRecordOf(
   slot: readonly Task[],
   service: Service | undefined,

@@ -40,9 +40,9 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
 }
 
 /**
- * In a held-back slot, a task of a release between the last good one and the current one counts as outdated, but only a
- * drain would stop it. Without a drain, a successor that waits for that stop just takes up room. This comes after the
- * restarts, which need the successor if the task's node is lost.
+ * Cancels a successor that waits for a stop that will never come. In a slot that the update has not reached, a task
+ * whose spec lies between the last good one and the current one counts as outdated, but only a drain would stop it.
+ * Must run after the restarts, which need the successor if the task's node is lost.
  */
 function cancelUnneeded(previousSpecContext: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
@@ -56,7 +56,10 @@ function cancelUnneeded(previousSpecContext: ServiceContext, slot: Slot, draft: 
   if (!startsFirst(previousSpecContext, "update", task)) cancelSuccessor(slot, task, draft);
 }
 
-/** A paused update stops no more tasks. A task that has to leave its node gets a successor of its own spec instead. */
+/**
+ * Cancels the slot's pending replacement, because a paused update stops no more tasks. A task that has to leave its
+ * node gets a successor with its own spec instead.
+ */
 function cancelUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   if (draft.full || slot.wanted.every((one) => ctx.isDirty(one))) return;
   const task = predecessorIn(slot);

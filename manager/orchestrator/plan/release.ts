@@ -17,7 +17,7 @@ import {
   type Service,
 } from "../../../proto/generated.ts";
 
-/** How long the gates of a release may go without a verdict before that counts as a failure. */
+/** How long the gates of a release (its command and metric checks) may stay undecided before the release fails. */
 export const GATES_WAIT_MAX_MS = 300_000;
 
 /** The next action of a release whose current tasks are all running. */
@@ -36,9 +36,9 @@ export type ReleaseTurn =
   | { readonly kind: "is complete" };
 
 /**
- * The service with the last good specification, while a stepwise release holds slots back. Tasks restarted or created
- * in those slots must not increase the new specification's share, and are not part of the update. Undefined if nothing
- * is held back.
+ * The service with its last good spec, while a stepwise release has not reached 100%; otherwise undefined. Tasks that
+ * are restarted or created in slots outside the release's share use this spec, so that only the release's steps
+ * increase the share of the new spec.
  */
 export function lastGood(service: Service): Service | undefined {
   const { spec, previousSpec, updateStatus: status } = service;
@@ -52,10 +52,11 @@ export function lastGood(service: Service): Service | undefined {
   return asksTheSame(previousSpec, spec) ? undefined : withPreviousSpec(service);
 }
 
-/** The service as the slots see it that its update has not reached. */
+/** The service with its previous spec, which applies to the slots that the update has not reached. */
 export function withPreviousSpec(service: Service): Service {
   const { spec, previousSpec, previousSpecVersion, updateStatus: status } = service;
-  // Tasks refer to their update by its start time.
+  // Tasks refer to their update by its start time. Clear it, so that tasks of the previous spec do not count as part of
+  // the update.
   const updateStatus = status && { ...status, startedAtMs: 0 };
   // Whether two tasks of a slot may overlap is not versioned: the user's latest setting applies to all tasks.
   const before = previousSpec && { ...previousSpec, update: spec?.update ?? null };
@@ -137,7 +138,7 @@ function askGates(
   const { gatesSinceMs } = progress;
   const asks = `${progressText(release.steps, progress.step)}, checks its gates`;
   if (gatesSinceMs === 0) {
-    // A result identifies its request by this time, so each request needs a unique one.
+    // A gate report identifies its request by `gatesSinceMs`, so each request needs a unique time.
     const asked = timeAsId(service.gateReport?.gatesSinceMs ?? 0, now);
     return goesOn(asks, { ...progress, gatesSinceMs: asked });
   }

@@ -42,11 +42,15 @@ export function isTaskChange(
   return awaitsRunning && runs && stateOf(old) !== TaskState.RUNNING;
 }
 
-/** Whether a task that may not start yet has come as far as a predecessor or a preflight task waits for, or cannot come further. */
+/**
+ * Whether a task that may not start yet has made progress that a plan waits for: it is prepared, it got the node that
+ * it needs to start, or its allocation error has changed.
+ */
 function isPreparationStep(old: Task, task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.NEW) return old.status?.err !== task.status?.err;
-  // A writer whose predecessor was given up needs a node to start too.
+  // A task with writable storage also needs a node before it starts, because its abandoned predecessor may still run
+  // there.
   const awaitsNode = needsNodeToStart(task) || storageOf(task.spec).isWritable;
   if (awaitsNode && old.nodeId !== task.nodeId) return true;
   return state === TaskState.READY && stateOf(old) !== state;
@@ -61,7 +65,8 @@ export function isNodeChange(old: Node | undefined, node: Node, change: ChangeKi
     old.isDrainForced !== node.isDrainForced ||
     old.role !== node.role ||
     !same(old.spec, node.spec) ||
-    // A new bind mount makes all nodes report. Plans that need the reports look again by themselves.
+    // Ignore reports on bind sources: a new bind mount makes all nodes report, and the plans that need the reports poll
+    // for them.
     !same({ ...old.description, binds: null }, { ...node.description, binds: null })
   );
 }

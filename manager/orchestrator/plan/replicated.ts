@@ -29,9 +29,10 @@ export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: 
 }
 
 /**
- * Brings the number of slots to `replicas`. New slots take the lowest free numbers; surplus slots are removed from
- * the end of the order of {@link bySeniority}. A slot never changes its number. Slots that are held are left out.
- * Adding slots does not read the steady ones, because a large service grows in many transactions.
+ * Brings the number of slots to `replicas`. New slots take the lowest free numbers; surplus slots are removed from the
+ * end of the order of {@link bySeniority}. A slot never changes its number. Slots with a hold, which are stopped for
+ * work on their data, are left out. Adding slots does not read the steady ones, because a large service grows in many
+ * transactions.
  * @returns a function that lists the remaining slots
  */
 function planScale(
@@ -41,7 +42,8 @@ function planScale(
   draft: Draft,
 ): () => readonly Slot[] {
   const held = new Set(ctx.service.holds.map(({ slot }) => slot));
-  // A replica that was not running when it was pinned takes a free place, but never that of another one.
+  // A pinned hold without a node belongs to a replica that was not running. It counts towards `replicas` only if there
+  // is room, and never causes a live replica to be removed.
   const idle = ctx.service.holds.filter(({ isPinned, nodeId }) => isPinned && nodeId === "");
   const liveMax = Math.max(0, replicas - held.size + idle.length);
   const dead = new Set<Slot>();
@@ -69,7 +71,10 @@ function planScale(
   return () => ranked ?? [...live(), ...added];
 }
 
-/** A service with a limit keeps its available slots, whatever that does to its spread. */
+/**
+ * Sorts the available slots first if the service has `skep.min-available`, so that a scale-down keeps them even at the
+ * cost of an even spread.
+ */
 function keptFirst({ service, available }: ServiceContext, slots: Slot[]): Slot[] {
   if (!service.spec?.minAvailable) return slots;
   const rank = ({ slot }: Slot): number => Number(!available().has(slot));

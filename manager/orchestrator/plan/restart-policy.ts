@@ -61,9 +61,10 @@ function resolvePolicy(policy: RestartPolicy | null): Policy {
 export function mayRestart(task: Task, service: Service): boolean {
   const policy = resolvePolicy(service.spec?.task?.restart ?? null);
   if (task.preemption && !endedByItself(task)) return true;
-  // The start may have followed the stop so quickly that no plan has seen that.
+  // The user has stopped and started the service since this task was created, perhaps so quickly that no plan saw the
+  // stop. The restart policy does not apply to that.
   if (precedesStart(task, service) && !isJob(service.spec)) return true;
-  // The program has not run even once yet.
+  // The node interrupted the task before its program ran, so the successor is no restart.
   if (task.status?.interruption === Interruption.NODE && !hasStarted(task)) return true;
   if (policy.condition === RestartPolicyCondition.NONE) return false;
   const onlyFailures =

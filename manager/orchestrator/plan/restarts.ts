@@ -45,16 +45,20 @@ export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: 
   }
 }
 
-/** If another task of the slot is already taking over, no third one is created. */
+/**
+ * Ends the slot's tasks that are due for replacement, and creates a successor unless another task of the slot is
+ * already taking over.
+ */
 function replace(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const [going, waiting] = dueAndNot(ctx, slot, draft);
   const healthy = slot.wanted.some((task) => takesOver(ctx, slot, task, going));
   for (const task of going) {
-    // A preempted task that the rule keeps is asked about again when another task runs.
+    // The stop rule may keep a preempted task for availability. The stop is then tried again when another task starts
+    // running.
     if (!task.preemption || isAbandoned(ctx, task)) giveUp(ctx, slot, task, draft);
     else if (!stop(ctx, slot, { cause: "preemption", task }, draft)) return;
   }
-  // A successor that has started first may complete before it is seen running.
+  // A start-first successor may complete before it is ever seen running. Its outdated predecessor must still stop.
   if (going.some((task) => endedAsMeant(task, ctx.service) && !ctx.isDirty(task)))
     for (const task of slot.wanted.filter((one) => ctx.isDirty(one)))
       stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
@@ -74,8 +78,8 @@ function dueAndNot(ctx: ServiceContext, slot: Slot, draft: Draft): readonly [Tas
 }
 
 /**
- * Whether `task` takes over from the tasks that are `going`. An outdated task that runs only until its successor does
- * is no reason to abandon the successor.
+ * Whether `task` takes over from the tasks that are `going`, so that they need no new successor. An outdated running
+ * task does not take over from an up-to-date one: it stays only until an up-to-date successor runs.
  */
 function takesOver(ctx: ServiceContext, slot: Slot, task: Task, going: readonly Task[]): boolean {
   if (mustBeReplaced(ctx, slot, task) || isLeaving(ctx, task)) return false;

@@ -6,7 +6,7 @@ import {
 } from "../../../model/replacement-phase.ts";
 import { bindTask, NO_NOTES, type BindingContext } from "../../../model/data/binding.ts";
 import { Locator } from "../../../model/data/locator.ts";
-import { engineHolds } from "../../../model/conditions.ts";
+import { evictionDelays } from "../../../model/conditions.ts";
 import { isBound } from "../../../model/data/task-notes.ts";
 import { unmetDependencies, type Unmet } from "../../../model/dependencies.ts";
 import { awaitsSteps, hasPassed } from "../../../model/pre-start.ts";
@@ -33,7 +33,7 @@ import {
 import { ruleContextOf, type StoredRuleContext } from "../../store/rule-context.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { heldText } from "./dependencies.ts";
+import { dependencyWaitText } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { newTask, type TaskSource } from "./new-task.ts";
 import { isJob } from "../../../model/workload.ts";
@@ -54,9 +54,12 @@ export interface ServiceContext extends TaskSource, BindingContext, StoredRuleCo
   /** The stored tasks of a slot by its number, from all runs of a job. */
   readonly storedIn: (slot: number) => Iterable<Task>;
   readonly isDirty: IsDirty;
-  /** See {@link engineHolds}. */
-  readonly engineHolds: () => ReadonlyMap<string, number>;
-  /** The dependencies that `held` is about. */
+  /**
+   * By node id, how long the eviction rate limit delays replacing the tasks of each node with a failed engine,
+   * milliseconds.
+   */
+  readonly evictionDelays: () => ReadonlyMap<string, number>;
+  /** The service's unmet dependencies. `dependencyWait` describes the first of them. */
   readonly unmet: readonly Unmet[];
   /** Why the store would refuse the given state of the service, or which site it would leave open; empty if neither. */
   readonly refusal: (service: Service) => string;
@@ -70,7 +73,7 @@ export function contextOf(
   now: number,
   timeline: Timeline,
 ): ServiceContext {
-  // Both contexts count the available slots together.
+  // The contexts of the current and the previous spec share one count of the available slots.
   const { available, hasUnconfirmed, noteDown } = ruleContextOf(service, view, now);
   let holds: ReadonlyMap<string, number> | undefined;
   const about = (one: Service): ServiceContext => {
@@ -89,9 +92,9 @@ export function contextOf(
       storedIn: (slot) => view.task.by("slot", slotKey({ serviceId: one.id, slot, nodeId: "" })),
       isDirty: dirtyTest(one, rule.node),
       isDelayed: (task) => mayStartAt(task, { service: one, now, timeline }) > now,
-      engineHolds: () => (holds ??= engineHolds(view.node.all())),
+      evictionDelays: () => (holds ??= evictionDelays(view.node.all())),
       unmet,
-      held: heldText(unmet),
+      dependencyWait: dependencyWaitText(unmet),
       refusal: (wanted) =>
         (
           view.refusal("service", wanted) ??
@@ -105,14 +108,17 @@ export function contextOf(
   const before = (waits ? undefined : lastGood(service)) ?? stillServing(ctx, view);
   return {
     ...ctx,
-    held: ctx.dependencyWait || (waits ? "held until its init steps have succeeded" : ""),
+    dependencyWait: ctx.dependencyWait || (waits ? "held until its init steps have succeeded" : ""),
     previousSpecContext:
       before && hasPassed(service, before.spec?.task) ? about(before) : undefined,
   };
 }
 
-/** Whether the current spec waits for a migration, is being watched on its first task, or has failed. */
-function isInDoubt({ service, unmet }: ServiceContext): boolean {
+/**
+ * Whether the current spec is unproven: it waits for an init step or a dependency, its first task is being monitored,
+ * or its update has failed.
+ */
+function isUnproven({ service, unmet }: ServiceContext): boolean {
   if (awaitsSteps(service) || unmet.some(({ holdsRelease }) => holdsRelease)) return true;
   const state = service.updateStatus?.state;
   if (state === UpdateStatusState.PAUSED) return isHalted(service);
@@ -121,20 +127,23 @@ function isInDoubt({ service, unmet }: ServiceContext): boolean {
 }
 
 /**
- * The service with its previous spec, while the current one is in doubt and tasks of the previous one remain. They are
- * replaced by their own kind. Otherwise every crash or drain would lose one more replica to the new release.
+ * The service with its previous spec, while the current spec is unproven and tasks of the previous one remain. Their
+ * successors keep the previous spec. Otherwise every crash or drain would move one more replica to a release that may
+ * be broken.
  */
 function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined {
   const { service } = ctx;
   const { spec, previousSpec } = service;
-  if (!spec || !previousSpec || isJob(spec) || !isInDoubt(ctx)) return undefined;
+  if (!spec || !previousSpec || isJob(spec) || !isUnproven(ctx)) return undefined;
   if (asksTheSame(previousSpec, spec)) return undefined;
-  // After a failure, a slot whose new task was never prepared goes back too: see `cancelUpdate`.
+  // After a failed update, a slot whose new task never started returns to the previous spec too: see `cancelUpdate`.
   const mayGoBack = (task: Task): boolean => isHalted(service) && !hasStarted(task);
-  // A paused update reaches no more slots, so those that were stopped come back as they were.
+  // A paused update reaches no more slots, so after a stop and start of the service they come back with the previous
+  // spec.
   const comesBack = (task: Task): boolean =>
     isHalted(service) && precedesStart(task, service) && ctx.isDirty(task);
-  // During an update the oldest running task usually decides. Among all tasks, thousands that have ended come first.
+  // Search the running tasks first, where an outdated one is usually found at once. The full index begins with
+  // thousands of ended tasks.
   for (const index of ["running", "service"] as const)
     for (const task of view.task.by(index, service.id))
       if (isWanted(task) ? ctx.isDirty(task) || mayGoBack(task) : comesBack(task))
@@ -143,8 +152,8 @@ function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined
 }
 
 /**
- * The context that applies to `slot`: until an update that holds slots back has reached it, the one with the last good
- * specification.
+ * The context that applies to `slot`: that of the previous spec, if there is one and the update has not reached the
+ * slot.
  */
 export function contextAt(ctx: ServiceContext, slot: Slot): ServiceContext {
   return ctx.previousSpecContext && !isReached(ctx, slot) ? ctx.previousSpecContext : ctx;
@@ -180,7 +189,8 @@ export function isMisplaced(ctx: ServiceContext, task: Task): boolean {
   const host = node(task.nodeId);
   if (isLost(host) || !mustLeaveNode(ctx, task)) return false;
   if (isVacated(host)) return true;
-  // The constraint enforcer rejects the tasks that it may, and an update replaces those whose service has changed.
+  // The node no longer meets the constraints. The constraint enforcer handles the task if the stop rule allows a
+  // rejection, and the update handles it if it is outdated. Only the remaining tasks are moved like drained ones.
   return !ctx.isDirty(task) && !decide(ctx, { kind: "stop", cause: "rejection", task }).isAllowed;
 }
 
@@ -197,7 +207,7 @@ export function originalIn(ctx: ServiceContext, slot: Slot): Task | undefined {
   const [task, other] = slot.wanted.filter((one) => !isProvisional(one));
   if (!task || other || slot.slot === 0 || stateOf(task) !== TaskState.RUNNING) return undefined;
   const host = ctx.node(task.nodeId);
-  // Without an absence record, the node was evicted.
+  // A node that is down without an absence record was evicted by a user, so its task cannot resume.
   return host?.status?.absence && !isVacated(host) && isAbandoned(ctx, task) ? task : undefined;
 }
 
@@ -241,11 +251,11 @@ export function placeTask(
   const awaitsNode = needsNodeToStart(task);
   draft.create(slot, awaitsNode ? task : startedIfAllowed(ctx, slot, task));
   if (awaitsNode) draft.awaitRunning();
-  // No event signals that the node has no room.
+  // A task that is bound to the node with its data needs a timer: no event signals that this node has no room.
   if (isBound(task)) draft.wake(ctx.now + DATA_NODE_WAIT_MS);
 }
 
-/** A new task for `slot`, with the desired state that starts it if the rule allows that already. */
+/** `task`, a new task for `slot`, with the desired state that starts it if the stop rule already allows the start. */
 export function startedIfAllowed(ctx: ServiceContext, slot: Slot, task: Task): Task {
   const others = [...slot.past, ...slot.wanted];
   const { isAllowed } = decide(ctx, { kind: "start", task, others });

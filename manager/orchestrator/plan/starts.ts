@@ -17,7 +17,10 @@ import { goalOf, isOccupied, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import { noteWait, OLD_TASK_WAIT_MS, predecessorIn } from "./stops.ts";
 
-/** How often a task looks at those of a removed service that it waits for. Their events do not mark its own service. */
+/**
+ * How often a waiting task polls the tasks of other services that may still write to its storage. Their events do not
+ * trigger a plan for its own service.
+ */
 const FORMER_WRITERS_CHECK_MS = 250;
 
 /** Starts prepared tasks (desired state READY) when the stop rule allows it. A waiting task says what it waits for. */
@@ -26,7 +29,8 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
-      // A task that may be preempting is not marked as held: it would lose its claim, and stay held for lack of a node.
+      // A task that may be preempting is not marked as waiting for a dependency. With that mark it would stop
+      // preempting, and so never get the node that it needs to start.
       if (ctx.dependencyWait !== "" && !mayPreempt(ctx, task) && !isMarkedWaiting(ctx, task))
         draft.replace(slot, task, {
           ...task,
@@ -37,7 +41,10 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
   }
 }
 
-/** A task that was released to preempt keeps its reason, but not `held`. */
+/**
+ * Whether the task already records the current dependency wait. After {@link releaseToPreempt}, it has the reason but
+ * not the `held` flag.
+ */
 function isMarkedWaiting(ctx: ServiceContext, task: Task): boolean {
   return task.origin?.reason.includes(ctx.dependencyWait) === true && waitsForDependency(task);
 }
@@ -48,7 +55,10 @@ function mayPreempt(ctx: ServiceContext, task: Task): boolean {
   return phase === "preparing" && task.nodeId === "" && Boolean(ctx.service.spec?.priority);
 }
 
-/** Clears `held` once the dependencies are met. Otherwise a task that needs a node to start would never preempt for one. */
+/**
+ * Clears the `held` flag once the dependencies are met. The scheduler preempts nothing for a task with that flag, so a
+ * task that needs a node to start would wait forever.
+ */
 function releaseToPreempt(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): Task {
   if (ctx.dependencyWait !== "" || !waitsForDependency(task) || !mayPreempt(ctx, task)) return task;
   const released = { ...task, origin: releasedOrigin({ ...task.origin }) };
@@ -66,10 +76,10 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
   if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);
   if (isOccupied(ctx, slot) && !isOutOfTime) draft.wake(outOfTimeAt);
-  // While its predecessor is wanted, the task waits for the permit to stop that one, and says why.
+  // While the predecessor is still wanted, the plan that tries to stop it records why this task waits.
   if (predecessorIn(slot)) return;
   if (decision.rule !== "one-writer" || !isOutOfTime) return noteWait(slot, task, decision, draft);
-  // No wake-up is needed: the end of that task is an event.
+  // No timer is needed: the end of the predecessor triggers a plan.
   const { reason } = decision;
   if (task.origin?.reason === reason) return;
   const origin = releasedOrigin({ ...task.origin, reason, waitsFor: "" });
@@ -86,9 +96,10 @@ function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void 
   }
   if (!isWithoutRoom)
     return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
-  // The preflight task has its image and may start. Its double displaces other tasks, and gets their room when they have stopped.
+  // The preflight task has its image and may start, but has no room. Replace it with a task that preempts others, and
+  // gets their room when they have stopped.
   const { volumeNodeId, volumeWait, traceparent } = task;
-  // The double of a provisional replacement or a writer waits for a node too.
+  // The preempting task needs a node before it starts if it is provisional or has writable storage.
   const state =
     isProvisional(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
   const preempting = newTask(ctx, slot, state, originAfterPreflight(origin));

@@ -23,8 +23,8 @@ export function planStopped(ctx: ServiceContext, { slots }: ServiceSlots, draft:
 }
 
 /**
- * Ends the tasks from before the last start, which no plan has seen stopped: a restart stops and starts in one write.
- * Returns whether there were any. Their successors are left to the next plan.
+ * Ends the tasks that were created before the service's last start. A restart stops and starts the service in one
+ * write, so no plan has seen it stopped. Returns whether there were any. Their successors are left to the next plan.
  */
 export function finishStop(ctx: ServiceContext, { slots }: ServiceSlots, draft: Draft): boolean {
   let hasFound = false;

@@ -1,4 +1,7 @@
-/** How plans stop tasks: they ask the stop rule, and record its answer where users see it. */
+/**
+ * How plans stop tasks. They ask the stop rule (model/stop-rule.ts), which protects data and availability, and record
+ * the reason for a wait on the successor, where users see it.
+ */
 import {
   asStaying,
   asStoppingFirst,
@@ -25,7 +28,10 @@ import type { Slot } from "./slot.ts";
  */
 export const OLD_TASK_WAIT_MS = 60_000;
 
-/** Stops a task of `slot` if the rule allows it, and returns whether it did. Otherwise the successor says why it waits. */
+/**
+ * Stops a task of `slot` if the stop rule allows it, and returns whether it did. Otherwise records on the successor why
+ * it waits.
+ */
 export function stop(
   ctx: ServiceContext,
   slot: Slot,
@@ -38,11 +44,12 @@ export function stop(
   if (decision.isAllowed) {
     draft.end(slot, task, TaskState.SHUTDOWN, decision);
     if (successor?.desiredState === TaskState.READY) draft.wake(ctx.now + OLD_TASK_WAIT_MS);
-    // Later stops in this plan must know of this one.
+    // Later stops in this plan must count this slot as unavailable.
     if (!slot.wanted.some((other) => serves(other, ctx.node))) ctx.noteDown(slotIdOf(slot));
   } else {
     draft.awaitRunning();
-    // No event says that a node which is back has nothing to report.
+    // A node that has just returned may still report ended tasks. If it has none to report, no event follows, so set a
+    // timer.
     if (decision.rule === "stay-available" && ctx.hasUnconfirmed())
       draft.wake(ctx.now + CONFIRMATION_MS);
   }
@@ -61,7 +68,10 @@ export function giveUp(
   if (decision.isAllowed) draft.end(slot, task, desired, decision);
 }
 
-/** Records a wait that may last on `task`, or clears it. Waits that the tasks' own states explain cost no write. */
+/**
+ * Records on `task` why it waits, or clears that. Only waits that may last long are recorded: the tasks' states explain
+ * the others, which saves a write.
+ */
 export function noteWait(slot: Slot, task: Task, decision: RuleDecision, draft: Draft): void {
   const isLasting =
     !decision.isAllowed &&
@@ -71,7 +81,10 @@ export function noteWait(slot: Slot, task: Task, decision: RuleDecision, draft: 
   draft.replace(slot, task, { ...task, origin: make("TaskOrigin", { ...task.origin, waitsFor }) });
 }
 
-/** Lets `task` run on while its successor is prepared, which then waits until it has stopped. */
+/**
+ * Marks `task` for a stop-first replacement: it keeps running while its successor is prepared, and the successor starts
+ * only after it has stopped.
+ */
 export function markStopsFirst(slot: Slot, task: Task, draft: Draft): void {
   if (!isStoppingFirst(task)) draft.replace(slot, task, asStoppingFirst(task));
 }

@@ -37,7 +37,8 @@ export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: D
 function keep(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   if (slot.wanted.length === 1) cancelSuccessor(slot, task, draft);
   else if (predecessorIn(slot) !== task) endOthers(ctx, slot, task, draft);
-  // If both are outdated, the running update takes the slot over.
+  // Cancel the waiting successor, unless it is needed for a drain. If both tasks are outdated, the running update
+  // replaces them.
   else if (!isLeaving(ctx, task) || ctx.isDirty(task)) cancelSuccessor(slot, task, draft);
 }
 
@@ -63,7 +64,8 @@ function turnStopFirst(ctx: ServiceContext, slot: Slot, successor: Task, draft: 
   const task = predecessorIn(slot);
   const { origin } = successor;
   if (!task || isStoppingFirst(task) || !isBlocked(successor) || isStranded(successor)) return;
-  // Some manager cannot store the mark, so it was dropped.
+  // This was already tried, and the store dropped the stop-first mark because an older manager cannot store it. Do not
+  // loop.
   if (origin?.reason.includes(NO_ROOM)) return;
   const why = `${NO_ROOM} ${task.id}`;
   const reason = origin?.reason ? `${origin.reason}; ${why}` : why;

@@ -20,7 +20,7 @@ import type { UpdateOptions } from "../../../model/update-options.ts";
 import { monitorFirstTask, type FirstTaskMonitor } from "./first-task-monitor.ts";
 import { runningUpdate } from "./update-origin.ts";
 import {
-  handoverOf,
+  takeoverOf,
   isOutOfDate,
   slotResult,
   type PlanOfUpdate,
@@ -41,10 +41,10 @@ export interface UpdateProgress {
   readonly begun: number;
   /** Slots whose outdated task has yet to stop for its successor, each with whether it counts as busy. */
   readonly preparing: ReadonlyMap<Slot, boolean>;
-  /** Slots that are down, each with the cause. That is empty if it is the update itself. */
+  /** Slots that have no serving task, each with the cause. The cause is empty if the update itself took the slot down. */
   readonly down: ReadonlyMap<Slot, string>;
   readonly failures: readonly UpdateFailure[];
-  /** See {@link FirstTaskMonitor}. */
+  /** Whether the update is still limited to its first task, which is monitored alone. */
   readonly firstTaskMonitor: FirstTaskMonitor["state"];
   /** When the first slot was finished; Infinity if none is. */
   readonly firstDoneAt: number;
@@ -114,7 +114,8 @@ export function readProgress(
     else tally.addSlot(slot);
   }
   for (const slot of slots.resting ?? []) tally.noteIfAbsent(slot);
-  // A prepared successor is not late while it waits for its turn, so these are judged last.
+  // The deadline of a prepared successor starts only when the slots before it are finished, so these slots are counted
+  // last.
   const turnAt = tally.busy > 0 ? ctx.now : tally.lastDoneAt;
   for (const slot of prepared) tally.addSlot(slot, turnAt);
   if (options.triesFirst && tally.begun <= 1 && tally.waiting.size > 0) {
@@ -198,7 +199,7 @@ class Tally implements UpdateProgress {
     this.#readSlot(slot, turnAt);
   }
 
-  /** Counts a slot as down whose task is on a silent node, or waits for the node with its data. */
+  /** Counts the slot as down if its task is on a silent node, or waits for the unavailable node that has its data. */
   noteIfAbsent(slot: Slot): void {
     const { node } = this.#ctx;
     if (slot.steady || slot.wanted.some((task) => serves(task, node))) return;
@@ -217,12 +218,12 @@ class Tally implements UpdateProgress {
     const plan = turnAt === undefined ? this.#plan : { ...this.#plan, turnAt };
     const busyBefore = this.busy;
     const result = slotResult(ctx, slot, this.#update, plan);
-    const handover = result ? undefined : handoverOf(ctx, slot, plan);
+    const takeover = result ? undefined : takeoverOf(ctx, slot, plan);
     // A replacement that this update did not start counts as part of it only if it takes too long.
-    const judged = result ?? (handover?.failure ? handover : undefined);
+    const judged = result ?? (takeover?.failure ? takeover : undefined);
     if (judged) this.#count(judged, 1);
     else if (isOutOfDate(ctx, slot)) this.waiting.add(slot);
-    else if (handover) this.busy++;
+    else if (takeover) this.busy++;
     const isBusy = this.busy > busyBefore;
     if (outdatedPredecessorIn(ctx, slot)) this.preparing.set(slot, isBusy);
     const isServed = slot.wanted.some((task) => serves(task, ctx.node));

@@ -35,8 +35,8 @@ export interface UpdateFailure {
   readonly text: string;
   /** Whether the task did not run within the deadline. */
   readonly overdue: boolean;
-  /** Whether that is because the stop rule does not let its predecessor go. @default false */
-  readonly isHeld?: boolean;
+  /** Whether the task is overdue because the stop rule does not allow its predecessor to stop. @default false */
+  readonly isBlockedByStopRule?: boolean;
 }
 
 /** The options of an update, and the draft for its next step. */
@@ -74,7 +74,7 @@ function isGivenUp(ctx: ServiceContext, slot: Slot): boolean {
  * update created it, or the node was drained. It has the same deadline as a task of this update. Undefined if there
  * is none.
  */
-export function handoverOf(
+export function takeoverOf(
   ctx: ServiceContext,
   slot: Slot,
   plan: PlanOfUpdate,
@@ -109,7 +109,10 @@ function memberOf(slot: Slot, update: number): Task | undefined {
   return newestMember(slot.wanted, update) ?? newestMember(slot.past, update);
 }
 
-/** Runs for every slot at every step. Nearly always there is one task or none. */
+/**
+ * The newest of `tasks` that belongs to the update. It runs for every slot at every step, so the usual case of at most
+ * one task avoids the search.
+ */
 function newestMember(tasks: readonly Task[], update: number): Task | undefined {
   const [task] = tasks;
   if (tasks.length > 1) return newestOf(tasks, (each) => isMember(each, update));
@@ -200,7 +203,7 @@ function noteRunning({ now }: ServiceContext, slot: Slot, task: Task, draft: Dra
   return now;
 }
 
-/** The result on a task that has ended too soon. */
+/** The result for a slot whose task failed or ended within the monitor period. */
 export function earlyEnd(taskId: string, at: number, among: readonly Task[]): SlotResult {
   const text = `due to failure or early termination of task ${taskId}`;
   const task = among.find(({ id }) => id === taskId);
@@ -220,5 +223,5 @@ function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure 
   const text = notReadyReason(task)
     ? `because task ${task.id} was not ready within ${limit}: ${notReadyReason(task)}`
     : `because task ${task.id} did not run within ${limit}: ${why}`;
-  return { task, at, overdue: true, text, isHeld: Boolean(task.origin?.waitsFor) };
+  return { task, at, overdue: true, text, isBlockedByStopRule: Boolean(task.origin?.waitsFor) };
 }

@@ -56,7 +56,7 @@ const SETTLE_MS = 1_000;
 
 const CONVERGED = "all tasks are updated, and are watched until their checks can have failed";
 
-/** How often an update looks at a dependency that it waits for. No event says that a job is not restarted. */
+/** How often an update polls a dependency that it waits for. No event signals that a failed job will not be restarted. */
 const DEPENDENCY_CHECK_MS = 1_000;
 
 /**
@@ -81,13 +81,13 @@ export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft
   const text = failure?.text ?? missedDeadline(begun, draft);
   if (text !== undefined) giveUp(begun, text, draft, Obstacle.NONE, failure?.task);
   else if (due > 0 || progress.busy > 0) {
-    if (progress.begun === 0) clearHold(begun, draft);
+    if (progress.begun === 0) clearDependencyWait(begun, draft);
     stopPredecessors(begun, progress, draft);
     beginSlots(begun, progress, due, draft);
   } else if (isWatched(begun, progress, options, draft)) goOn(begun, progress, draft);
 }
 
-/** An update begins when the service's init steps have succeeded, and fails with them. */
+/** Delays the update until the service's init steps have succeeded, and fails it if one of them fails. */
 function awaitSteps(ctx: ServiceContext, draft: Draft): void {
   const { preStart: status, spec, previousSpec } = ctx.service;
   // The steps wait for the service's dependencies too.
@@ -104,8 +104,9 @@ function dependencyFailure({ unmet }: ServiceContext): string | undefined {
 }
 
 /**
- * A new release touches no slot until its dependencies are met, so the old one keeps serving. It fails with a dependency,
- * or if that stays unmet and unchanged for the update's deadline. Returns whether the update does nothing else now.
+ * Delays the update until the service's dependencies are met, so that the old release keeps serving. Fails the update
+ * if a dependency fails, or stays unmet and unchanged for the update's deadline. Returns whether the update must do
+ * nothing else now.
  */
 function awaitDependencies(ctx: ServiceContext, options: UpdateOptions, draft: Draft): boolean {
   const { service, timeline } = ctx;
@@ -132,8 +133,8 @@ function awaitDependencies(ctx: ServiceContext, options: UpdateOptions, draft: D
   return true;
 }
 
-/** Takes back the message of {@link awaitDependencies} when the first slot begins. */
-function clearHold({ service }: ServiceContext, draft: Draft): void {
+/** Clears the status message of {@link awaitDependencies} when the first slot begins. */
+function clearDependencyWait({ service }: ServiceContext, draft: Draft): void {
   const status = service.updateStatus;
   if (status?.state !== UpdateStatusState.UPDATING || !service.spec?.dependsOn.length) return;
   const message = progressText(releaseOf(service)?.release.steps ?? [], status.release?.step ?? 0);
@@ -149,7 +150,8 @@ function begin(ctx: ServiceContext, slots: SortedSlots, draft: Draft): ServiceCo
   const asked =
     status?.state === UpdateStatusState.UPDATING ||
     status?.state === UpdateStatusState.ROLLBACK_STARTED;
-  // A service without slots gets new ones only when nothing is held back, so the update has to end.
+  // While the previous spec applies, a service without slots gets no new ones. Run the update anyway, so that it
+  // completes.
   const isStuck =
     ctx.previousSpecContext !== undefined && slots.all.length + (slots.resting ?? []).length === 0;
   if (!asked && !isStuck && !isAnyOutOfDate(ctx, slots) && !isAnyPrepared(ctx, slots))
@@ -170,9 +172,9 @@ function decisiveFailure(
   goal: number,
   options: UpdateOptions,
 ): UpdateFailure | undefined {
-  // An update cannot go on past a slot that the stop rule holds, whatever it tolerates.
-  const held = failures.find(({ isHeld }) => isHeld);
-  if (held || options.failureAction === UpdateConfigFailureAction.CONTINUE) return held;
+  // A slot whose old task the stop rule keeps running fails the update, whatever its failure action and ratio.
+  const blocked = failures.find(({ isBlockedByStopRule }) => isBlockedByStopRule);
+  if (blocked || options.failureAction === UpdateConfigFailureAction.CONTINUE) return blocked;
   // A stepwise release counts only the tasks that had to be replaced so far.
   const tried = Math.min(total, Math.max(1, goal));
   if (failures.length === 0 || failures.length / tried <= options.maxFailureRatio) return undefined;
@@ -244,8 +246,9 @@ function isWatched(
   const endOf = (periodMs: number): number =>
     lastDoneAt + (delayMs >= periodMs ? delayMs + MONITOR_MARGIN_MS : periodMs);
   if (total === 0 || endOf(monitorMs) <= now) return true;
-  // Clients report success before the checks can have failed, and users go on from there.
-  // In Compose mode they wait for only one monitor period. The last tasks have theirs all the same, and may still fail the update.
+  // Decide when to report convergence: clients then report success, while the health checks are monitored a little
+  // longer. In Compose mode clients wait for one monitor period from the first task, rather than from the last. Every
+  // task is still monitored for its full period, and may still fail the update.
   const isWatchedOnce =
     labelOf(service.spec, COMPOSE_LABEL) === "true" &&
     failures.length === 0 &&
@@ -298,14 +301,15 @@ function isAnyPrepared(ctx: ServiceContext, { others }: SortedSlots): boolean {
   return false;
 }
 
-/** Stops the outdated tasks whose successors are prepared, as far as the rule allows. */
+/** Stops the outdated tasks whose successors are prepared, as far as the stop rule allows. */
 function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: Draft): void {
   const downSlots = new Set(progress.down.keys());
-  // Kept apart, because a search of all slots for each of thousands of stops would block the event loop.
+  // Collect the causes once: searching all slots for each of thousands of stops would block the event loop.
   const causes = new Map(progress.down.entries().filter(([, cause]) => cause !== ""));
   for (const slot of [...progress.preparing.keys()].sort((a, b) => a.slot - b.slot)) {
     const old = draft.full ? undefined : predecessorIn(slot);
-    // The order may have changed since the slot began. Unmarked, the task would stop for a successor without a node.
+    // The update order may have changed to stop-first since the slot began. Without the mark, the task would stop
+    // before its successor has a node.
     if (old && !startsFirst(ctx, "update", old)) markStopsFirst(slot, old, draft);
     const task = predecessorIn(slot);
     if (!task || draft.full) continue;
@@ -329,7 +333,7 @@ function beginSlots(
 ): void {
   const { parallelism, delayMs, startFirst } = updateOptions(ctx.service);
   draft.awaitRunning();
-  // Until the first new task has passed its watch, it is the only one.
+  // While the first new task is being monitored, no other slot begins.
   if (progress.firstTaskMonitor === "under way") return;
   const isWatching = progress.firstTaskMonitor === "due";
   let free = (isWatching ? 1 : parallelism) - progress.busy;
@@ -356,7 +360,7 @@ function beginSlot(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const kept = slot.wanted.find(isAvailable) ?? slot.wanted.find(isRunning);
   for (const task of slot.wanted)
     if (task !== kept) stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
-  // On a node that was given up, the task stays as the original of a provisional replacement.
+  // A task on a node that was given up is not marked: it stays wanted until its provisional replacement runs.
   if (kept && !startsFirst(ctx, "update", kept) && kept !== originalIn(ctx, slot))
     markStopsFirst(slot, kept, draft);
   placeTask(ctx, slot, draft, updateOrigin(runningUpdate(ctx.service)));

@@ -24,7 +24,7 @@ const SAVE_AGAIN_MS = 1_000;
  * Remembers how far each peer has come, and tells it so in every hello. Raft assumes that no disk forgets. This is how a
  * member learns that its own has, whoever leads by then.
  */
-export class Witness {
+export class PeerProgressRecord {
   readonly #core: RaftCore;
   readonly #store: LogStore;
   readonly #file: MarkStore;

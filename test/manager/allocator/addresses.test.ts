@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { AddressPool } from "../../../manager/allocator/address-pool.ts";
+import { Allocations } from "../../../manager/allocator/allocations.ts";
 import { RECLAIM_PERIOD_MS } from "../../../manager/allocator/allocator.ts";
 import { ATTACHMENT_IDLE_MS } from "../../../manager/allocator/node-attachments.ts";
 import { make } from "../../../proto/codec.ts";
@@ -310,16 +310,16 @@ describe("allocator: nodes", () => {
 describe("allocator: the reclaim check", () => {
   it("frees only what no stored object holds", async () => {
     await serve("web", ["back"]);
-    const pool = AddressPool.of(harness.view);
-    for (const task of harness.view.task.all()) pool.readTask(task);
-    assert.deepEqual(pool.reclaim(harness.view), []);
-    const room = pool.network("back")?.room ?? 0;
+    const allocations = Allocations.of(harness.view);
+    for (const task of harness.view.task.all()) allocations.readTask(task);
+    assert.deepEqual(allocations.reclaim(harness.view), []);
+    const room = allocations.network("back")?.room ?? 0;
     const addresses = [{ networkId: "back", cidr: "10.0.1.77/24" }];
     const lost = { owner: "task/gone", kind: "task", nodeId: "", addresses } as const;
-    pool.put(lost);
-    assert.equal(pool.network("back")?.room, room - 1);
-    assert.deepEqual(pool.reclaim(harness.view), [lost]);
-    assert.equal(pool.network("back")?.room, room);
+    allocations.put(lost);
+    assert.equal(allocations.network("back")?.room, room - 1);
+    assert.deepEqual(allocations.reclaim(harness.view), [lost]);
+    assert.equal(allocations.network("back")?.room, room);
   });
 
   it("changes nothing in a consistent cluster", async () => {

@@ -25,7 +25,7 @@ export interface Churn {
 }
 
 /** Tracks which task holds which address, using only the commits. */
-class AddressCache {
+class Ledger {
   readonly #holders = new Map<string, string>();
   allocations = 0;
   duplicates = 0;
@@ -57,16 +57,16 @@ const addressesOf = (task: Task): readonly string[] =>
 export async function churn(allocations: number): Promise<Churn> {
   const harness = new AllocatorHarness();
   const random = new SeededRandom("churn");
-  const cache = new AddressCache();
+  const ledger = new Ledger();
   harness.store.onCommit(({ events }) => {
     for (const { kind, object, old, change } of events)
-      if (kind === "task") cache.note(object, old, change === ChangeKind.REMOVE);
+      if (kind === "task") ledger.note(object, old, change === ChangeKind.REMOVE);
   });
   await harness.put("network", aSubnetwork("large", "10.5.0.0/16"), aNetwork("small"));
   const live: string[] = [];
   let made = 0;
   let leaders = 1;
-  for (let batch = 1; cache.allocations < allocations; batch++) {
+  for (let batch = 1; ledger.allocations < allocations; batch++) {
     await harness.store.update((tx) => {
       // Tasks that ended in the previous batch leave the history.
       for (const task of tx.view.task.all())
@@ -92,12 +92,12 @@ export async function churn(allocations: number): Promise<Churn> {
   await harness.store.update((tx) => {
     for (const task of tx.view.task.all()) tx.remove("task", task);
   });
-  const given = cache.allocations;
-  const left = cache.held;
+  const given = ledger.allocations;
+  const left = ledger.held;
   // Every free address can be assigned again.
   const rest = Array.from({ length: SMALL }, (_, i) => anAttachedTask(`r${i}`, "", "small"));
   await harness.put("task", ...rest);
-  const lost = SMALL - (cache.held - left);
+  const lost = SMALL - (ledger.held - left);
   await harness.stop();
-  return { allocations: given, duplicates: cache.duplicates, leaks: left + lost, leaders };
+  return { allocations: given, duplicates: ledger.duplicates, leaks: left + lost, leaders };
 }

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
-import { MOVE_HELD_WAIT_MS, MOVE_PLACE_WAIT_MS } from "../../../manager/orchestrator/plan/moves.ts";
+import {
+  MOVE_DEPENDENCY_WAIT_MS,
+  MOVE_PLACE_WAIT_MS,
+} from "../../../manager/orchestrator/plan/moves.ts";
 import { runReplicated } from "../../../manager/orchestrator/service-modes.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -194,7 +197,7 @@ describe("moving tasks", () => {
     it("waits up to a minute for the dependency, and moves once it is satisfied", async () => {
       await held();
       await move(1);
-      await cluster.clock.advance(MOVE_HELD_WAIT_MS - 1);
+      await cluster.clock.advance(MOVE_DEPENDENCY_WAIT_MS - 1);
       assert.equal(cluster.tasks("web").length, 1, "nothing begins");
       await cluster.add(aService("db"));
       await cluster.converged("db", 1);
@@ -205,7 +208,7 @@ describe("moving tasks", () => {
     it("is refused after that minute, and names the dependency", async () => {
       await held();
       const [task] = await move(1);
-      await cluster.clock.advance(MOVE_HELD_WAIT_MS);
+      await cluster.clock.advance(MOVE_DEPENDENCY_WAIT_MS);
       assert.equal(refusalOf(task), "held until service db is healthy");
       await cluster.add(aService("db"));
       await cluster.converged("db", 1);

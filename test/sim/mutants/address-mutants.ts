@@ -20,7 +20,7 @@ const ADDRESS: readonly Mutant[] = [
   managerMutant(
     ["address-never-back", "the leader does not learn that a task gave its address back"],
     [
-      "allocator/address-pool.ts",
+      "allocator/allocations.ts",
       "if (!isKept) network?.release(",
       'if (!isKept && before.kind !== "task") network?.release(',
     ],
@@ -31,7 +31,7 @@ const ADDRESS: readonly Mutant[] = [
   ),
   managerMutant(
     ["address-forgotten", "a new leader does not know which addresses tasks have"],
-    ["allocator/address-pool.ts", "    this.put(holdingOfTask(task));\n", ""],
+    ["allocator/allocations.ts", "    this.put(holdingOfTask(task));\n", ""],
   ),
   managerMutant(
     ["address-virtual-stays", "a service whose names lead to its tasks has a virtual address"],
@@ -46,7 +46,7 @@ const ADDRESS: readonly Mutant[] = [
     ["allocator/node-attachments.ts", "= 30_000;", "= 3_000_000;"],
   ),
   managerMutant(
-    ["address-pool-blind", "a subnet is taken whoever has it"],
+    ["address-allocations-blind", "a subnet is taken whoever has it"],
     [
       "allocator/plan-network.ts",
       "others.find((each) => overlap(each, subnet));",

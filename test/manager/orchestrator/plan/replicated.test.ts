@@ -41,12 +41,12 @@ const contextOf = (service: Service, now = NOW): ServiceContext => {
     timeline: timelineAt(now),
     node,
     isDirty: dirtyTest(service, node),
-    held: "",
+    dependencyWait: "",
     refusal: () => "",
     previousSpecContext: undefined,
     isGivenUp: (id: string) => isLost(node(id)),
     storedIn: () => [],
-    engineHolds: () => new Map(),
+    evictionDelays: () => new Map(),
     ...noVolumes(service),
   };
 };

@@ -176,13 +176,13 @@ describe("slot table", () => {
             now: NOW,
             node,
             isDirty,
-            held: "",
+            dependencyWait: "",
             refusal: () => "",
             previousSpecContext: undefined,
             isGivenUp: (id: string) => isLost(node(id)),
             storedIn: () => [],
             timeline: timelineAt(NOW),
-            engineHolds: () => new Map(),
+            evictionDelays: () => new Map(),
             ...noVolumes(service),
           };
           planReplicated(ctx, slots, draft);

@@ -2,31 +2,31 @@ import { decidedBy } from "../store/asker.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { AddressPool, holdingNow, type Holding } from "./address-pool.ts";
+import { Allocations, holdingNow, type Holding } from "./allocations.ts";
 
-/** The address pool, kept in step with the allocator's transactions. */
-export class AddressCache {
+/** The allocated addresses, kept in step with the allocator's transactions. */
+export class AllocationCache {
   readonly #store: Store;
-  #pool = new AddressPool();
-  /** Holdings recorded in the address pool whose transaction is not committed yet. */
+  #allocations = new Allocations();
+  /** Holdings recorded in the allocations whose transaction is not committed yet. */
   readonly #drafts = new Set<Holding>();
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  get pool(): AddressPool {
-    return this.#pool;
+  get allocations(): Allocations {
+    return this.#allocations;
   }
 
   init(view: StoreView): void {
-    this.#pool = AddressPool.of(view);
+    this.#allocations = Allocations.of(view);
   }
 
   /** Records what an object will hold once the current transaction is committed. */
   draft(holding: Holding): void {
     this.#drafts.add(holding);
-    this.#pool.put(holding);
+    this.#allocations.put(holding);
   }
 
   /** Like `store.update`, but discards the drafts of `build` before each retry and when the update fails. */
@@ -47,7 +47,7 @@ export class AddressCache {
   }
 
   #dropDrafts(view: StoreView): void {
-    for (const { owner } of this.#drafts) this.#pool.put(holdingNow(owner, view));
+    for (const { owner } of this.#drafts) this.#allocations.put(holdingNow(owner, view));
     this.#drafts.clear();
   }
 }

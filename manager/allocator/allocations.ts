@@ -71,7 +71,7 @@ export function holdingNow(owner: string, view: StoreView): Holding {
  * Tracks which object holds which address on each network. It mirrors the leases in the store, so that a free
  * address is found quickly.
  */
-export class AddressPool {
+export class Allocations {
   readonly #networks = new Map<string, NetworkAddresses>();
   /** Networks that exist. Removed ones stay in `#networks` while tasks still run on them. */
   readonly #present = new Set<string>();
@@ -84,17 +84,17 @@ export class AddressPool {
   /** Nodes that tasks with addresses were assigned to or have left. */
   readonly moved = new Set<string>();
 
-  /** The pool without the tasks, which may be too many for one step: see {@link readTask}. */
-  static of(view: StoreView): AddressPool {
-    const pool = new AddressPool();
-    for (const network of view.network.all()) pool.putNetwork(network);
-    for (const node of view.node.all()) pool.putNode(node);
+  /** The allocations without those of the tasks, which may be too many for one step: see {@link readTask}. */
+  static of(view: StoreView): Allocations {
+    const allocations = new Allocations();
+    for (const network of view.network.all()) allocations.putNetwork(network);
+    for (const node of view.node.all()) allocations.putNode(node);
     for (const service of view.service.all()) {
-      pool.put(holdingOfService(service, view));
-      pool.keepFixed(service.id, service);
+      allocations.put(holdingOfService(service, view));
+      allocations.keepFixed(service.id, service);
     }
-    for (const { id } of view.handover.all()) pool.put(holdingNow(`service/${id}`, view));
-    return pool;
+    for (const { id } of view.handover.all()) allocations.put(holdingNow(`service/${id}`, view));
+    return allocations;
   }
 
   /**
