@@ -27,7 +27,10 @@ function clientAddresses(
   return [...new Set(all.filter(({ host }) => !own || covers(own, host)).map(hostPortText))];
 }
 
-/** Empty unless `chain` ends with a root. */
+/**
+ * The SHA-256 fingerprint of the root certificate at the end of `chain`, which clients pin; empty if it ends with no
+ * root.
+ */
 function pinOf(chain: string): string {
   const last = parseBundle(chain).at(-1);
   return last && last.issuer === last.subject
@@ -35,7 +38,10 @@ function pinOf(chain: string): string {
     : "";
 }
 
-/** Returns only the certificates, since their file may also contain the key. */
+/**
+ * Validates the certificate and key of the access port. Returns only the certificates, since their file may also
+ * contain the key.
+ */
 function checkedChain({ certificate, key, names }: AccessPort, nowMs: number): string {
   if (certificate === "" && key === "") return "";
   if (certificate === "" || key === "") throw invalid("give both --cert and --key, or neither");

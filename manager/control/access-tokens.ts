@@ -20,9 +20,12 @@ import { redactAccessToken } from "./redact.ts";
 import { checkGrant, removeBindings, setBinding, teamIdOf } from "./teams.ts";
 
 const TOKENS_MAX = 10_000;
-/** Valid tokens of one user and purpose, so that nobody can lock others out. */
+/**
+ * Maximum number of valid tokens of one user and purpose, so that no user can fill the swarm's limit and lock others
+ * out.
+ */
 const OWN_TOKENS_MAX = 100;
-/** Ended tokens that are removed before each new one. */
+/** Maximum number of expired or revoked tokens that are pruned before a new one is created. */
 const PRUNED_MAX = 100;
 const WAITING_MAX = 256;
 const GROUPS_MAX = 100;
@@ -30,14 +33,18 @@ const LIFETIME_DAYS_MAX = 3_650;
 const NAME = /^\P{C}{1,256}$/u;
 
 /**
- * A session is written only when its user is active, so its last update is their last activity. Other tokens are never idle.
- * After the clock has gone back, that time is in the future. It counts as idle time too, or the session would stay open until then.
+ * How long a browser session has been idle; 0 for other tokens. A session is written only when its user is active, so
+ * its update time is the last activity. If the clock was set back, that time is in the future; the difference counts as
+ * idle time too, or the session would stay open until then.
  */
 function idleMs({ spec, meta }: AccessToken, nowMs: number): number {
   return spec?.purpose === TokenPurpose.SESSION ? Math.abs(nowMs - (meta?.updatedAtMs ?? 0)) : 0;
 }
 
-/** An idle session stays valid as a parent, so the command line's login does not depend on an open page. */
+/**
+ * Whether the token may authenticate a request: it is valid and not idle. An idle session stays valid as the parent of
+ * other tokens, so a CLI login does not depend on an open page.
+ */
 function isUsable(token: AccessToken, view: Transaction["view"], nowMs: number): boolean {
   return isValid(token, view, nowMs) && idleMs(token, nowMs) < SESSION_IDLE_MS;
 }
@@ -74,7 +81,8 @@ function addToken(
       one.spec.purpose === spec.purpose &&
       isValid(one, tx.view, nowMs),
   );
-  // Browsers, and CI jobs with one token, rarely log out, so their oldest login makes room.
+  // Browsers, and CI jobs that log in with one token, rarely log out. At the limit, their oldest login is removed
+  // instead of refusing the new one.
   const [oldest] = own
     .filter(
       (one) =>
@@ -97,7 +105,10 @@ function addToken(
   tx.create("accessToken", make("AccessToken", { id, spec, digest, expiresAtMs, teamId }));
 }
 
-/** Each program's last token in a team, if it was a viewer's and has expired. Nothing else records a program's role for its next invitation. */
+/**
+ * The last token of each program and team, if it had the role viewer and has expired. These are never pruned, because
+ * nothing else records the program's role for its next invitation.
+ */
 function expiredViewersOf(view: Transaction["view"], nowMs: number): readonly AccessToken[] {
   const oldestFirst = [...view.accessToken.all()]
     .filter(({ spec }) => spec?.purpose === TokenPurpose.PROGRAM)
@@ -130,7 +141,7 @@ function removeSubject(tx: Transaction, subject: string): void {
   for (const one of tokens) tx.remove("accessToken", one);
 }
 
-/** A name means the user's only valid token that is not derived from another. */
+/** Removes a token by id or name. A user's name selects that user's only usable token without a parent. */
 function removeToken(tx: Transaction, ref: string, nowMs: number): void {
   const all = tx.view.accessToken;
   const [only, other] = [...all.named(ref)].filter(
@@ -142,7 +153,8 @@ function removeToken(tx: Transaction, ref: string, nowMs: number): void {
 /** The calls on tokens. None of them returns a digest. */
 export function accessTokenApi(modules: ControlModules) {
   const { store, random, clock } = modules;
-  // A transaction does not see those in flight, so concurrent ones would pass the limits together.
+  // Tokens are created one at a time. A transaction does not see those in flight, so concurrent ones could exceed the
+  // limits together.
   const queue = new SerialQueue({ what: "new tokens", max: WAITING_MAX });
   return {
     createAccessToken: async (request, call) => {
@@ -153,7 +165,8 @@ export function accessTokenApi(modules: ControlModules) {
         if (grant) setBinding(tx, { subject: `user:${spec?.user}`, grant }, newId(random));
       };
       await queue.run(async () => {
-        // In the caller's transaction, the record of changes would say that they have removed other people's tokens.
+        // Prune in a separate transaction. Otherwise the record of changes would say that the caller removed other
+        // users' tokens.
         const occasion = decidedBy("the removal of ended tokens", call.signal);
         await store.update((tx) => pruneTokens(tx, clock.now()), occasion);
         await store.update(build, call);
@@ -175,7 +188,7 @@ export function accessTokenApi(modules: ControlModules) {
       await store.update((tx) => {
         const token = tx.view.accessToken.get(id);
         if (!token || !isUsable(token, tx.view, clock.now())) return;
-        // However many tabs report, a session causes two writes in an interval at most.
+        // Limits a session to two writes per activity interval, however many browser tabs report activity.
         if (idleMs(token, clock.now()) >= ACTIVITY_INTERVAL_MS / 2) tx.update("accessToken", token);
       }, call);
       return {};

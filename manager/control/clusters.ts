@@ -124,7 +124,8 @@ function checkEncryption(before: Cluster, after: Cluster, view: StoreView): void
 /** Refuses to switch encryption on or off while the firewall of a node in use closes the port that overlays would move to. */
 function checkOverlayPort(before: Cluster, after: Cluster, view: StoreView): void {
   const state = swarmEncryption(after);
-  // While a swarm is switching, two nodes keep the plain port until their handshake has worked.
+  // In the state SWITCHING no port changes yet: two nodes keep the plain port until their WireGuard handshake has
+  // succeeded.
   if (state === swarmEncryption(before) || state === OverlayEncryption.SWITCHING) return;
   const isPlain = state === OverlayEncryption.OFF;
   const port = (isPlain ? plainPort : wireguardPort)(after.vxlanUdpPort);
@@ -170,7 +171,8 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
   const written = await store.update((tx) => {
     const stored = clusterOf(tx.view);
     checkVersion(stored, request.version);
-    // The conversion `defaultBackups` starts the default schedule once it can be switched off.
+    // The default backup schedule starts only once every manager can store the setting that switches it off. The
+    // conversion `defaultBackups` starts it then.
     const hasToWait =
       swarmRuleOf(spec) === DEFAULT_RULE && !canSwitchBackupsOff(tx.view.node.all());
     const cluster: Cluster = {

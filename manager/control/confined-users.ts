@@ -1,4 +1,7 @@
-/** Notes which processes of a service operators have specified (model/confinement.ts). */
+/**
+ * Tracks the Unix accounts (`process.user`) that callers below admin have chosen for a service. Nodes confine such
+ * processes (model/confinement.ts).
+ */
 import { runsTheSame } from "../../model/confinement.ts";
 import type { Caller } from "../../proto/call.ts";
 import { codec } from "../../proto/codec.ts";
@@ -9,8 +12,9 @@ function userOf(spec: ServiceSpec | null | undefined): string | undefined {
 }
 
 /**
- * `wanted` with its `confinedUsers`. The list follows the users rather than the specs, so that it stays true through
- * rollbacks, including automatic ones. Only an admin who changes the user approves the new one.
+ * `wanted` with its `confinedUsers` updated. The list is keyed by account rather than by spec, so that it stays true
+ * through rollbacks, including automatic ones. An account leaves the list only when an admin switches the service to
+ * it, or no spec uses it any more.
  */
 export function withConfinedUsers(
   wanted: Service,
@@ -23,7 +27,8 @@ export function withConfinedUsers(
   const isSameUser = user === userOf(stored?.spec);
   let unconfinedTask = stored?.unconfinedTask ?? null;
   if (rank && !runsTheSame(wanted.spec, stored?.spec ?? null)) {
-    // If the nodes reject the change, the service must be able to return to what has been running.
+    // Remember the unconfined spec that has been running, so that the service can roll back to it if the nodes reject
+    // the change.
     if (stored && isSameUser && !users.has(user)) unconfinedTask = stored.spec?.task ?? null;
     users.add(user);
   } else if (!rank && !isRollback && !isSameUser) {

@@ -1,4 +1,7 @@
-/** Checks the volumes and the image of a service for callers below admin, and notes what its nodes have to check. */
+/**
+ * Authorizes a service's volumes and image for callers below admin, and records the mounts that the scheduler and the
+ * nodes must check again (guards).
+ */
 import { isDeepStrictEqual } from "node:util";
 import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -52,7 +55,7 @@ function teamOf(view: StoreView, spec: MaybeSpec): Team | undefined {
   return [...view.team.named(name)].find((team) => team.spec?.annotations?.name === name);
 }
 
-/** The mounts of named volumes, by their keys. */
+/** The mounts of named local and cluster volumes, by `mountKey`. */
 function mountsOf(spec: MaybeSpec): ReadonlyMap<string, Mount> {
   const named = allOf(spec?.task, "mounts").filter(
     ({ type, source }) =>
@@ -61,7 +64,7 @@ function mountsOf(spec: MaybeSpec): ReadonlyMap<string, Mount> {
   return new Map(named.map((mount) => [mountKey(spec?.task ?? null, mount), mount]));
 }
 
-/** The guards of the mounts that the service has, or can be rolled back to. */
+/** Drops the guards of mounts that neither the service's spec nor any spec that it can roll back to has. */
 function stillNeeded(
   guards: readonly MountGuard[],
   { spec, previousSpec, revisions }: Service,
@@ -72,7 +75,7 @@ function stillNeeded(
   return guards.filter(({ key }) => all.some((mounts) => mounts.has(key)));
 }
 
-/** The volumes that a source resolves to, as far as `most` expansions show. */
+/** The volume names to which a mount source expands for the service's slots and nodes, at most `most` of them. */
 function namesOf(
   view: StoreView,
   service: Service,
@@ -108,17 +111,20 @@ function checkMount(
   for (const volume of namesOf(view, service, mount.source, most)) {
     const copies = [...view.volumeCopy.by("volume", volumeKey(volume))].filter(hasKnownOwner);
     const refusals = copies.map((copy) => mountRefusal(task, mount, copy));
-    // The scheduler keeps the tasks away from the other copies.
+    // One permitted copy is enough: the scheduler keeps the tasks away from the other copies.
     if (refusals.includes("")) continue;
     if (refusals[0]) throw denied(refusals[0]);
-    // It is about to be created, or has not been reported yet.
+    // The volume has no recorded copy yet. Refuse it if only services of other teams mount it.
     const teams = [...view.service.by("volume", volume.name)].map(({ spec }) => ownerOf(spec));
     if (team && teams.length > 0 && !teams.includes(team))
       throw denied(foreignVolumeText(volume.name, team));
   }
 }
 
-/** A service finds the image volumes of a former one by its name. Its node would refuse those that are not its team's. */
+/**
+ * Refuses a service that would inherit the image volumes of a former service with its name, if they belong to another
+ * team. Its node would refuse to mount them.
+ */
 function checkImageVolumes(view: StoreView, service: Service): void {
   const { team = "", teamId = "" } = service.volumeAccess ?? {};
   const copies = teamId === "" ? [] : volumeLookupOf(view).filledImageCopies(imageOwnerOf(service));
@@ -129,7 +135,10 @@ function checkImageVolumes(view: StoreView, service: Service): void {
     );
 }
 
-/** Warns of a service without a team whose stack has left it a team's volume, as after `stack rm`. */
+/**
+ * Warns if a service has no team, but mounts a volume of its stack that still belongs to a team, as after `stack rm`
+ * and a new deployment.
+ */
 export function splitOwnerWarnings(view: StoreView, service: Service): readonly string[] {
   const { spec } = service;
   const stack = labelOf(spec, STACK_LABEL);
@@ -148,7 +157,10 @@ export function splitOwnerWarnings(view: StoreView, service: Service): readonly 
   ];
 }
 
-/** Says that the first service of a stack goes to the team that had it before. `view` is from before the write. */
+/**
+ * Warns if the first service of a redeployed stack is assigned to the team that owned the stack before its removal.
+ * `view` is from before the write.
+ */
 export function formerTeamWarnings(
   view: StoreView,
   { spec }: Service,
@@ -188,7 +200,10 @@ function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
     );
 }
 
-/** The volumes of the stored `services` follow them to a team, except those that a service outside it uses too. */
+/**
+ * Assigns the volumes of the stored `services` to `team`, together with their outdated copies. Skips volumes that a
+ * service outside the team also uses.
+ */
 export function giveVolumes(tx: Transaction, services: readonly Service[], team: string): void {
   const { view } = tx;
   const lookup = volumeLookupOf(view);
@@ -228,7 +243,10 @@ export function withTeam(
   };
 }
 
-/** The mounts that `spec` adds. New labels make a template that may read them a new mount, unless an admin sets them. */
+/**
+ * The mounts that `spec` adds to `before`. If a caller below admin changes the labels, mounts whose template may read
+ * labels count as added too, because they may now name another volume.
+ */
 function addedMounts(
   spec: MaybeSpec,
   before: MaybeSpec,
@@ -247,8 +265,9 @@ function addedMounts(
 }
 
 /**
- * `wanted` with its `volumeAccess` and `confinedUsers`. The mounts that the caller adds are guarded unless the caller is an admin. An admin's
- * rollback approves no mount.
+ * `wanted` with its `volumeAccess` and `confinedUsers`. Mounts that a caller below admin adds get a guard, which makes
+ * the scheduler and the nodes check the volume's owner. Mounts that an admin adds get none, but an admin's rollback
+ * removes no guard.
  * @throws SwarmError `denied` for a volume or image that the caller may not use
  */
 export function withDataAccess(
@@ -277,7 +296,7 @@ export function withDataAccess(
   if (label) throw denied(`only an admin may set the label ${label}: remove it`);
   const most = Math.ceil(EXPANSIONS_MAX / added.size);
   for (const mount of added.values()) checkMount(view, service, mount, { team, most });
-  // An earlier image of the service may be from before an admin gave it to this team.
+  // A rollback skips this check: its image may be from before an admin assigned the service to this team.
   if (team && !isRollback) checkImage(view, spec, stored?.spec);
   return service;
 }

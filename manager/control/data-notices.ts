@@ -1,4 +1,4 @@
-/** What the creation of a service says about its data, and so does an update that gives it its first. */
+/** Warnings about a service's data, returned when the service is created or an update changes how it stores data. */
 import { togetherNotice, waitNotice } from "../../contract/lost-data.ts";
 import { storageText } from "../../contract/views/storage.ts";
 import { namesText } from "../../lib/counted.ts";
@@ -38,7 +38,10 @@ function waitsForNode(view: StoreView, service: Service): boolean {
   return hasReplicas(service) && holdsReplica && staysWithData(ctx);
 }
 
-/** Whether only its image's volumes make the service wait. No warning can say so, because only a node with the image knows of them. */
+/**
+ * Whether the service would wait for its node only because of the volumes that its image declares. No warning at
+ * creation can say so, because only a node that has the image knows these volumes.
+ */
 export function waitsForImageVolumes(view: StoreView, service: Service): boolean {
   // The running tasks of a service have the same image, so one stands for all.
   const [task] = view.task.by("running", service.id);
@@ -75,7 +78,7 @@ function separateCopiesNotice(view: StoreView, { service, stored }: Written): re
   ];
 }
 
-/** Says so if an update makes several replicas share data. A stack's deployment has that in its plan. */
+/** Warns if an update makes several replicas share the same data. A stack's deployment shows this in its plan instead. */
 export function sharingNotices(view: StoreView, { service, stored }: Written): readonly string[] {
   const sharedBy = (one: Service): readonly string[] =>
     slotCount(one) > 1 ? sharedDataOf(one, volumeLookupOf(view)) : [];
@@ -83,7 +86,10 @@ export function sharingNotices(view: StoreView, { service, stored }: Written): r
   return source === undefined ? [] : [togetherNotice(nameOf(service), storageText(source))];
 }
 
-/** The changed files that the service no longer gets, as after a rollback. A stack's deployment asks about them by itself. */
+/**
+ * Warns of mounted files that the service has changed and no longer mounts, as after a rollback. A stack's deployment
+ * asks the user about them instead.
+ */
 export function leftFileNotices(view: StoreView, { service, stored }: Written): readonly string[] {
   const { copies } = volumeLookupOf(view);
   const kept = fileVolumeNamesOf(service);

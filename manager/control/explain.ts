@@ -84,26 +84,26 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
   const nodes =
     request.node === "" ? [...store.view.node.all()] : [store.view.node.resolve(request.node)];
   const slicer = new TimeSlicer(clock);
-  const verdicts: NodeFit[] = [];
+  const fits: NodeFit[] = [];
   const facts = factsOf(store);
-  // Only the availability of a volume depends on all nodes.
+  // Load all nodes only for cluster volumes, whose availability depends on the tasks of other nodes.
   const picture =
     clusterMounts(task).length > 0
       ? await currentNodes(modules, new Set(), call.signal)
       : undefined;
-  // The task takes the place of its predecessor, so what that holds is not lacking.
+  // The task replaces the other tasks of its slot, so their resources count as free.
   const replaced = [...facts.slotOf(task)].filter(isActive);
   for (const other of [task, ...replaced]) picture?.forget(other);
   for (const node of nodes) {
     const info = picture?.get(node.id) ?? new NodeInfo(node, facts);
     if (!picture) for (const other of store.view.task.by("node", node.id)) info.add(other);
     for (const other of replaced) info.remove(other);
-    verdicts.push(judge(task, info));
+    fits.push(judge(task, info));
     if (slicer.isOver(true)) await slicer.pause();
     call.signal.throwIfAborted();
   }
   // A task of a global service can run only on its own node.
-  const open = verdicts.filter(({ info }) => task.slot !== 0 || info.id === task.nodeId);
+  const open = fits.filter(({ info }) => task.slot !== 0 || info.id === task.nodeId);
   const cutOff = unreachableNodes(store.view.node.all());
   const wait = replicaWaitOf(store.view, task) ?? null;
   const change = wait?.next ?? smallestChange(open) ?? "";
@@ -119,7 +119,7 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
       wait?.reason ||
       bootWaitText(store.view, task) ||
       waitText(task, store.view.node.get(task.nodeId)),
-    nodes: verdicts.map((verdict) => verdictOf(task, verdict, cutOff.has(verdict.info.id))),
+    nodes: fits.map((fit) => verdictOf(task, fit, cutOff.has(fit.info.id))),
     smallestChange: waitReason(task) === PREEMPTION ? "" : change,
     portTroubles: portTroubles(task, nodes),
   });
@@ -155,9 +155,10 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
         spec: withUserScale(spec, null).spec,
         imported: checkImported(request.imported, spec, store.view),
       });
-  // Only for its refusals: the transaction is not committed.
+  // Runs the access checks only. The transaction is never committed.
   withDataAccess(new Transaction(store.view), planned, call.caller, { stored });
-  // A new spec may only ask where a volume belongs, with the mounts of a service that runs.
+  // Check sites only for updates. A plan for a new service may merely ask where a volume belongs, with the mounts of a
+  // running service.
   const refusal = stored && refusalOfServices(store.view, new Map([[id, planned]]), {});
   if (refusal) throw refusal;
   const quota = planQuota(store.view, planned.spec, stored?.spec ?? null).map(quotaMessage);

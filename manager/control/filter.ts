@@ -134,7 +134,7 @@ function taskTests(store: Pick<Store, "view">, filter: ListFilter): Test<Task>[]
     tests.push(
       upToDate(() => store.view),
       (task) => {
-        // Clients would take the tasks from before a stop for the result of the start.
+        // Exclude tasks from before the last stop, which clients would mistake for the result of the start.
         const service = store.view.service.get(task.serviceId);
         return !service || !precedesStart(task, service);
       },
@@ -181,7 +181,8 @@ export function matcher<K extends Kind>(
   if (wanted.size > 0) tests.push(({ id }) => wanted.has(id));
   for (const label of labels) {
     const pair = splitPair(label);
-    // A task keeps the labels that it was created with, but changes its owner with its service.
+    // The team label is read from the service. A task keeps the labels that it was created with, but its owner changes
+    // with the service's.
     const isOfService = kind === "task" && label.startsWith(TEAM_LABEL);
     tests.push((object) => {
       const service = isOfService && store.view.service.get((object as Task).serviceId);

@@ -1,4 +1,7 @@
-/** Checks the fixed addresses of a service against its networks, and against whatever has addresses there. */
+/**
+ * Checks the fixed addresses of a service against its networks, and against the tasks, services and nodes that have
+ * addresses there.
+ */
 import {
   FIXED_ADDRESSES_MAX,
   normalAddress,
@@ -35,7 +38,10 @@ function overlayWith(networks: readonly Network[], address: string): Network | u
   return networks.find((one) => isOverlay(one) && addressesOn(one, [address]).length > 0);
 }
 
-/** Why an address is on none of the overlays, if Compose files cannot know that of an external network; otherwise empty. */
+/**
+ * Why a fixed address that is on none of the service's overlays is tolerated with a warning; empty if it must be
+ * refused. A Compose file cannot know whether an external network is an overlay, or has IPv6.
+ */
 function excuseFor(networks: readonly Network[], address: string): string {
   const native = networks.find((one) => !isOverlay(one));
   if (native)
@@ -44,7 +50,10 @@ function excuseFor(networks: readonly Network[], address: string): string {
   return plain ? `network ${nameOf(plain)} has no IPv6` : "";
 }
 
-/** What was assigned the address automatically, and what frees it. Undefined if it is free, or will be soon. */
+/**
+ * The task, service or node that was assigned `address` automatically, and the command that frees it. Undefined if the
+ * address is free, or will be soon.
+ */
 function obstacleTo(
   view: StoreView,
   network: Network,

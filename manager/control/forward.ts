@@ -33,7 +33,7 @@ export function noLeader(cause?: unknown): SwarmError {
   return new SwarmError("no-leader", DOCKER_TEXTS.noLeader, { cause });
 }
 
-/** The error of a manager whose state must not be used. */
+/** The error of a manager whose state differs from that of the majority, and so must not be used. */
 export function outvoted(): SwarmError {
   const text =
     "this manager's state differs from that of the others, so it answers no reads. Next: swarm doctor";
@@ -119,7 +119,7 @@ class LeaderWait {
   /** Records that there is no leader. Returns how long there has been none, milliseconds. */
   #missed(): number {
     const now = this.#clock.monotonic();
-    // After such a pause without failed calls, this is a new loss of the leader.
+    // No call has failed for a whole timeout, so this is a new loss of the leader.
     if (now - this.#missedLast > LEADER_WAIT_MS) this.#missedSince = undefined;
     this.#missedLast = now;
     this.#missedSince ??= now;
@@ -159,7 +159,7 @@ async function tryCatchUp(
 function localRead(modules: ForwardModules, wait: LeaderWait, name: Name): Unary {
   return async (request, call) => {
     const { consistency } = request as { readonly consistency?: ReadConsistency };
-    // Its record of changes shows what would be lost by the repair.
+    // An outvoted manager still lists its recorded changes, which show what a repair would discard.
     if (modules.isOutvoted?.() && name !== "listChanges") throw outvoted();
     const attempt = async () => {
       // A manager without any state must not report an empty swarm.

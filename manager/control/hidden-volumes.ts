@@ -1,4 +1,7 @@
-/** A mount at the path of an image's volume takes its place, so the replica would start without the files in that volume. */
+/**
+ * Detects updates that add a mount at the path of a volume that the image declares. The mount hides that volume, so the
+ * replica would start without its files.
+ */
 import { cleanPath } from "../../contract/bind-mount.ts";
 import { imageVolumeAt } from "../../contract/image-volume-at.ts";
 import { replicaInName } from "../../contract/image-volume.ts";
@@ -26,11 +29,14 @@ type Change = Pick<Draft, "service"> & { readonly stored?: Service | null | unde
 interface Hidden {
   readonly name: string;
   readonly mount: Mount;
-  /** False if it is still empty, but its running task may write to it when it stops. */
+  /** False if the volume is still empty. Its running task may yet write to it when it stops. */
   readonly isFilled: boolean;
 }
 
-/** The mount that takes the place of the image volume. A volume without a source and without a driver is that volume itself. */
+/**
+ * The mount that hides the image volume `name`. A volume mount without a source and a driver hides nothing: it refers
+ * to the image volume itself.
+ */
 function mountOver({ spec }: Service, name: string): Mount | undefined {
   const isOther = ({ type, source, volume }: Mount): boolean =>
     type !== MountType.VOLUME || (source === "" ? Boolean(volume?.driver) : source !== name);
@@ -58,7 +64,7 @@ function hiddenBy(view: StoreView, { service, stored }: Change): readonly Hidden
   const recorded = [...volumeLookupOf(view).filledImageCopies(imageOwnerOf(stored))]
     .filter((copy) => hasFiles(copy) && !isAtDisposablePath(copy, service))
     .map(({ name }) => name);
-  // The status of a task is ahead of the records.
+  // Include what the tasks report, which may be newer than the volume records.
   const filled = new Set([...recorded, ...tasks.flatMap(filledImageVolumesOf)]);
   return [...new Set([...filled, ...tasks.flatMap(imageVolumesOf)])].flatMap((name) => {
     const mount = mountOver(service, name);
@@ -67,8 +73,8 @@ function hiddenBy(view: StoreView, { service, stored }: Change): readonly Hidden
 }
 
 /**
- * Refuses an update that hides files, unless it says that they are disposable, by the label or with a `tmpfs`. A rollback is
- * never refused, because it is the way back.
+ * Refuses an update whose mounts hide files in image volumes, unless it declares them disposable, by the opt-out label
+ * or with a `tmpfs`. A rollback is never refused, because it is the way to undo a mistake.
  */
 export function checkHiddenVolumes(view: StoreView, draft: Draft): void {
   const [cluster] = view.cluster.all();
@@ -96,7 +102,10 @@ export function checkHiddenVolumes(view: StoreView, draft: Draft): void {
   );
 }
 
-/** Names the volumes that a write hides although {@link checkHiddenVolumes} has let it pass, or as part of a stack's deployment. */
+/**
+ * Warns of the image volumes that a permitted write hides: one that {@link checkHiddenVolumes} has accepted, or one of
+ * a stack's deployment.
+ */
 export function hiddenVolumeNotices(view: StoreView, draft: Change): readonly string[] {
   const hidden = hiddenBy(view, draft);
   if (hidden.length === 0) return [];

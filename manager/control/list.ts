@@ -94,7 +94,7 @@ export async function listObjects<K extends Kind>(
 /** Objects between two turns of the event loop, if much has to be looked up about each. */
 const DESCRIBED_OBJECTS = 50;
 
-/** Describes `items` slice by slice, each on the state of its own moment. */
+/** Describes `items` in slices that yield to the event loop. Each slice sees the store's state at that moment. */
 export async function describeInSlices<T, R>(
   { clock, store }: { readonly clock: Clock; readonly store: Pick<Store, "view"> },
   items: readonly T[],

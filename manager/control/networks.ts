@@ -190,7 +190,7 @@ export function removeUnusedNetwork(
     throw failedPrecondition(`network ${name} is a swarm predefined network and cannot be removed`);
   if (network.spec?.ingress) checkIngressUnused(view);
   else checkUnused(view, network, running);
-  // Their nodes disconnect the stopped containers.
+  // Remove the attachments of stopped containers. Their nodes then disconnect the containers.
   for (const task of Array.from(view.task.by("network", network.id)))
     if (task.spec?.runtime === "attachment") tx.remove("task", task);
   tx.remove("network", network);

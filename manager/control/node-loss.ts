@@ -76,8 +76,8 @@ function endingTasks(view: StoreView, { nodeIds, kind, stops }: Disruption): rea
 }
 
 /**
- * One task for each slot that loses its replica in the disruption. During a replacement a slot has a second task,
- * which is not another replica, and is taken out of `nodes`.
+ * One task for each slot that loses its replica in the disruption. During a replacement a slot has two tasks for one
+ * replica; all tasks of such a slot are taken out of `nodes`, which frees their resources.
  */
 function lostReplicas(view: StoreView, disruption: Disruption, nodes: NodeSet): readonly Task[] {
   const down = disruption.nodeIds;
@@ -110,8 +110,9 @@ function movedBy(forecast: Forecast | undefined): number {
 }
 
 /**
- * Why the stop rule would never let all tasks of the service leave those nodes; empty if it would. It plays the drain through:
- * first the `moved` tasks that get a successor elsewhere, one by one, and then the others, which stay missing.
+ * Why `skep.min-available` would keep some tasks of the service on those nodes forever; empty if it would not.
+ * Simulates the drain with the stop rule: first the `moved` tasks that get a successor elsewhere, one by one, then the
+ * others, which stay missing.
  */
 function belowMinimum(
   view: StoreView,
@@ -135,7 +136,10 @@ function belowMinimum(
   return "";
 }
 
-/** Throws unless every service keeps its `skep.min-available` when the node is drained, after those that are emptied already. */
+/**
+ * Throws unless every service keeps its `skep.min-available` when the node is drained. Nodes that are already drained
+ * or shutting down count as gone too.
+ */
 export async function mustSurviveDrain(
   modules: ControlModules,
   nodeId: string,
@@ -295,7 +299,10 @@ export const whatIf: Rpc<"whatIf"> = async (modules, request, call) => {
   return { services, keepsQuorum: left.length > voters.length / 2 };
 };
 
-/** The forecast that a worker may have of itself. Tasks that would be preempted elsewhere are none of its business. */
+/**
+ * Lets a node ask what its own departure would cause. Services that would only be preempted on other nodes are left
+ * out, because a worker may not learn about them.
+ */
 export function leavingApi(control: Pick<ControlApi, "whatIf">): LeavingApi {
   return {
     async forecastLeave(_, call) {

@@ -50,8 +50,9 @@ function checkRemovable(
 }
 
 /**
- * A running node that was drained first, as by `swarm node retire`, leaves cleanly, but can ask for nothing once it is removed.
- * Any other removal may be urgent, and does not wait. If this fails, `swarm leave` on the node names the sets that it still has.
+ * Moves the backup sets off a drained node that is still running, as in `swarm node retire`: once removed, the node can
+ * no longer make requests. Any other removal may be urgent, and does not wait. If this fails, `swarm leave` on the node
+ * lists the sets that it still has.
  */
 async function releaseBackupsOf(node: Node, modules: ControlModules, call: Call): Promise<void> {
   if (node.status?.state !== NodeState.READY || !isDrained(node)) return;

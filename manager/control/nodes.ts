@@ -107,7 +107,10 @@ const updateNode: Rpc<"updateNode"> = async (modules, request, call) => {
   return { node: withManagerStatus(store.view.node.get(written.id) ?? written, raft.status()) };
 };
 
-/** A manager that was just promoted is listed as reachable a moment before it counts in the quorum. */
+/**
+ * Demotes a manager. Waits briefly if the quorum depends on a newly promoted one, which is listed as reachable a moment
+ * before it becomes a voter.
+ */
 const demote: Rpc<"updateNode"> = async (modules, request, call) => {
   const { raft, clock } = modules;
   const endMs = clock.monotonic() + LEARNER_WAIT_MS;

@@ -1,4 +1,7 @@
-/** A run with a spec of its own gets the checks of a service, although only its one-off service is stored. */
+/**
+ * Validates a one-off run that brings its own spec, with the same checks as a service. Only the run's one-off service
+ * is stored.
+ */
 import { registryAuthOf, withRegistryAuth } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import type { RunChecks } from "../store/run-checks.ts";
@@ -12,7 +15,7 @@ export function runChecks({ raft }: { raft: Pick<ControlModules["raft"], "status
   return {
     admit: (tx, given, stored, caller) => {
       const valid = withMode(checkService(given, stored?.spec));
-      // Like an update, it keeps the service's login to its registry.
+      // Like an update, the run inherits the service's registry credentials unless it has its own.
       const login = registryAuthOf(valid.task) || registryAuthOf(stored?.spec?.task);
       const spec = { ...valid, task: withRegistryAuth(valid.task, login) };
       return withDataAccess(tx, { ...(stored ?? make("Service")), spec }, caller, { stored });

@@ -1,4 +1,7 @@
-/** The tasks that may still write, and that the managers must therefore not forget. */
+/**
+ * Refuses to delete tasks and nodes while a task may still write data. The task's record is what makes its successor
+ * wait.
+ */
 import { failedPrecondition } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { overlappingKeys } from "../../model/data/bind-sources.ts";
@@ -19,11 +22,12 @@ import type { StoreView } from "../store/tables.ts";
 
 const mayRun = (task: Task): boolean => !hasEnded(task) && mayHaveStarted(task);
 
-/** The context of a service whose next task must not start beside `task`, if there is one. */
+/** The stop-rule context of the service whose next task must not start while `task` may run; undefined if there is none. */
 function waitingContext(view: StoreView, node: Node, task: Task): RuleContext | undefined {
   if (!mayRun(task)) return undefined;
   const own = view.service.get(task.serviceId);
-  // A service that was renamed, or removed and created again, succeeds the tasks of the old one.
+  // If the task's service is gone, as after a rename, its successors are in the services that write to the same
+  // storage.
   const successors = (): readonly Service[] =>
     overlappingKeys(task.spec)
       .flatMap((key) => [...view.task.by("written", key)])
@@ -50,7 +54,10 @@ export function servicesAwaitingEviction(
     );
 }
 
-/** Refuses to delete a task that may still write. Only its record makes its successor wait, and shows what it saves as it stops. */
+/**
+ * Refuses to delete a task that may still write. Without its record, its successor would not wait, and files that it
+ * saves while stopping would go unnoticed.
+ */
 export function mustNotWrite(view: StoreView, task: Task): void {
   const node = view.node.get(task.nodeId);
   if (!node || !mayRun(task)) return;
@@ -67,8 +74,9 @@ export function mustNotWrite(view: StoreView, task: Task): void {
 }
 
 /**
- * Refuses to remove a node whose task may be the one writer of shared storage. The removal would start its successor, but
- * stops nothing on a machine that is cut off. `--force` does not say that the machine is off, so it changes nothing.
+ * Refuses to remove a node whose task may be the only permitted writer of shared storage. The removal would start the
+ * task's successor, but cannot stop the task on a machine that is cut off. `--force` does not confirm that the machine
+ * is off, so it does not skip this check.
  * @param ref the name or id that the caller used
  */
 export function mustHaveNoWriter(view: StoreView, node: Node, ref: string): void {

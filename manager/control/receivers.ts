@@ -13,13 +13,13 @@ import { redactReceiver } from "./redact.ts";
 import { teamIdOf } from "./teams.ts";
 import { checkFileName } from "./validate/names.ts";
 
-/** For each team, and for the admins. */
+/** Maximum number of receivers of each team, and of the admins. */
 const RECEIVERS_MAX = 10;
 const ADDRESSES_MAX = 20;
 const CA_CHARS_MAX = 16_384;
 const URL_CHARS_MAX = 2_048;
 
-/** No error quotes the text, because it is a secret. */
+/** Parses a receiver's URL. No error quotes the URL, because it is a secret. */
 function checkUrl(text: string): URL {
   if (text.length > URL_CHARS_MAX)
     throw invalid(`the URL is longer than ${URL_CHARS_MAX} characters`);

@@ -1,4 +1,7 @@
-/** The answers of the stop rule, for `swarm task why` and for plans. */
+/**
+ * Explains the decisions of the stop rule (model/stop-rule.ts) to users, in `swarm task why` and in the plans of
+ * updates.
+ */
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
 import { isStoppingFirst } from "../../model/replacement-phase.ts";
 import { decide, startsFirst } from "../../model/stop-rule.ts";
@@ -19,7 +22,7 @@ import { ruleContextOf } from "../store/rule-context.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 
-/** What the rule makes a task or its successor wait for, phrased to follow "It waits for"; empty if nothing. */
+/** What the stop rule makes a task or its successor wait for, phrased to follow "It waits for"; empty if nothing. */
 export function replacementText(view: StoreView, task: Task): string {
   const service = view.service.get(task.serviceId);
   if (!service || !isLive(task)) return "";
@@ -32,9 +35,9 @@ export function replacementText(view: StoreView, task: Task): string {
   if (successor && isStoppingFirst(task))
     return `its successor ${successor.id} to be prepared, and stops then`;
   if (!isVacated(view.node.get(task.nodeId))) return "";
-  // A task without a successor, as in a global service, has no other task to carry the reason.
-  const verdict = decide(ruleContextOf(service, view), { kind: "stop", cause: "drain", task });
-  return verdict.isAllowed ? "" : `its turn to stop, because ${verdict.reason}`;
+  // Without a successor, as in a global service, no task has recorded the reason, so ask the stop rule again.
+  const decision = decide(ruleContextOf(service, view), { kind: "stop", cause: "drain", task });
+  return decision.isAllowed ? "" : `its turn to stop, because ${decision.reason}`;
 }
 
 /** How an update to `service` would replace its `outdated` tasks, and what would hold it up now. */
@@ -60,7 +63,7 @@ export function replacementNotes(
     if (nodeId !== "" && isSilent(ctx.node(nodeId)))
       causes.set(id, `the replica on node ${hostnameOf(nodeId, ctx.node)} is missing`);
   const down = { size: causes.size, causes };
-  const verdict = decide(ctx, { kind: "stop", cause: "update", task, down });
-  const waits = verdict.isAllowed ? [] : [`The update would wait, because ${verdict.reason}.`];
+  const decision = decide(ctx, { kind: "stop", cause: "update", task, down });
+  const waits = decision.isAllowed ? [] : [`The update would wait, because ${decision.reason}.`];
   return ["Each old task stops when its successor is prepared.", ...watches, ...waits];
 }

@@ -1,4 +1,7 @@
-/** Which replicas have data on a node, and whether they would wait for it. The answers are those of `model/data`. */
+/**
+ * Finds the replicas that have data on a node, and whether they would wait for that node. Uses the orchestrator's own
+ * rules in `model/data`.
+ */
 import { groupBy } from "../../lib/group-by.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
@@ -39,7 +42,7 @@ export interface StoredReplica {
   readonly slot: number;
 }
 
-/** The names of what a replica has on one node. */
+/** The names of the volumes and bind-mounted directories that a replica has on one node. */
 export interface NodeData {
   readonly volumes: readonly string[];
   readonly directories: readonly string[];
@@ -79,7 +82,10 @@ export function copiesUsedBy(
   return copies.filter((copy) => isNeeded(view, copy));
 }
 
-/** Whether the replica's volumes on a lost node are all in the swarm again, so that it gets them back when that node is removed. */
+/**
+ * Whether the machine of a lost node has rejoined as a new node with all of the replica's volumes. The replica gets
+ * them back when the old node is removed.
+ */
 export function hasRejoined(view: StoreView, replica: StoredReplica, nodeId: string): boolean {
   const copies = copiesUsedBy(view, replica).filter((copy) => copy.nodeId === nodeId);
   return copies.length > 0 && copies.every((copy) => laterSelf(copy, volumeLookupOf(view)));
@@ -90,7 +96,7 @@ export function dataAt(view: StoreView, replica: StoredReplica, nodeId: string):
   const { directories, lastNode } = dataOf(view, service, slot);
   const storage = storageAt({ ...replicaOf(service, slot), nodeId }, volumeLookupOf(view));
   const copies = copiesUsedBy(view, replica);
-  // The records may lag behind a task that has just started.
+  // The volume records may lag behind a task that has just started. Then the names come from the spec.
   const isUnrecorded =
     copies.length === 0 && lastNode.hasVolumes && lastNode.copy?.nodeId === nodeId;
   return {
@@ -120,7 +126,10 @@ function asDrained(node: Node | undefined): Node | undefined {
   return node && { ...node, spec };
 }
 
-/** Whether the replica's next task would wait, however long the node takes no tasks, or after its removal. */
+/**
+ * Whether the replica's next task would wait indefinitely for the node `nodeId`, if that node were drained or, with
+ * `isRemoved`, removed.
+ */
 export function wouldWait(
   view: StoreView,
   { service, slot }: StoredReplica,
@@ -145,7 +154,7 @@ export function wouldWait(
   return bound.volumeNodeId === nodeId && (host !== undefined || mustWait(ctx));
 }
 
-/** What the node lacks for the task, which takes the place of the other tasks of its slot. */
+/** What the node lacks to run the task. The other tasks of its slot do not count, because the task replaces them. */
 export function lacksOn(view: StoreView, task: Task, node: Node): readonly Lack[] {
   const info = new NodeInfo(node, factsOf({ view }));
   for (const other of view.task.by("node", node.id)) info.add(other);
@@ -167,7 +176,7 @@ export function isMovable(
   if (data.volumes.length === 0 || data.directories.length > 0) return false;
   const endpoint = make("Endpoint", { spec: service.spec?.endpoint ?? null });
   const task = { ...replicaOf(service, slot), endpoint };
-  // Another replica may have its own data under the same name.
+  // Skip nodes that have a volume of the same name with files, which may be another replica's data.
   const isTaken = ({ id }: Node): boolean =>
     data.volumes.some((name) =>
       [...view.volumeCopy.named(name)].some(

@@ -65,7 +65,7 @@ interface Awaiting extends StoredReplica, NodeData {
 
 interface Cause {
   readonly cause: string;
-  /** Follows the name of the node. */
+  /** The node's state, phrased to follow "node NAME, which …". */
   readonly state: string;
   readonly next: string;
   readonly alternatives: readonly string[];
@@ -77,7 +77,10 @@ const constraintsOf = ({ spec }: Service): readonly string[] =>
 const constraintFlags = (texts: readonly string[]): string =>
   texts.map((text) => `--constraint-rm ${shellWord(text)}`).join(" ");
 
-/** The recovery of a service whose constraints allow no node that is up; undefined if they allow one. */
+/**
+ * Advice for restoring a service from its backup if its constraints match no node that is up; undefined if they match
+ * one.
+ */
 function pinnedRecovery({ view, service, hostname, volumes }: Awaiting): string | undefined {
   const [unmet = []] = [...view.node.all()]
     .filter((node) => !isLost(node))
@@ -86,14 +89,18 @@ function pinnedRecovery({ view, service, hostname, volumes }: Awaiting): string 
   if (volumes.length === 0 || unmet.length === 0 || service.spec?.mode !== "replicated")
     return undefined;
   const name = nameOf(service);
-  // Unless it is stopped, the replica starts empty, or its update misses the deadline and may be rolled back.
+  // Scale to 0 while removing the constraints. Otherwise the replica starts with empty volumes, or its update misses
+  // the deadline and may be rolled back.
   const recover = `swarm service update -d --replicas 0 ${constraintFlags(unmet)} ${name} && swarm backup recover ${shellWord(hostname)}`;
-  // Not part of the chain, because a recovery also fails for the node's other volumes.
+  // Not chained with `&&`, because the recovery also fails if only other volumes of the node cannot be recovered.
   const start = `swarm service scale ${name}=${replicasOf(service)}`;
   return `restore ${name} from its backup: ${recover}. When its volumes are recovered, even if others are not: ${start}`;
 }
 
-/** A set from before the service was created, or one that was uploaded, is not known. */
+/**
+ * Whether a service that uses the replica's volumes has a recorded backup. Backup sets that were uploaded, or predate
+ * the service, are not recorded there.
+ */
 function hasKnownBackup(awaiting: Awaiting): boolean {
   const { view, service } = awaiting;
   const users = copiesUsedBy(view, awaiting)
@@ -124,7 +131,7 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
   }
   const data = { ...awaiting, node: awaiting.hostname };
   const hasData = data.volumes.length + data.directories.length > 0;
-  // The other services may have their only data on the node.
+  // Do not advise removing the node if the replica follows other services: their only data may be on it.
   const withoutData = followsOthers(awaiting)
     ? "follow the advice for that node: swarm doctor"
     : `remove it: swarm node rm ${shellWord(data.node)}`;
@@ -195,11 +202,12 @@ function refusalCause(awaiting: Awaiting, host: Node): Cause | undefined {
   const { err = "", refusingFilter } = task.status ?? {};
   if (err === "" || isBlocked(task) || refusingFilter === PREEMPTION) return undefined;
   const lacks = lacksOn(view, task, host);
-  // An operation on the volume ends by itself.
+  // A locked volume needs no advice: the operation that locks it ends by itself.
   if (lacks.length === 0 || lacks.some(({ filter }) => filter === "locked-volume"))
     return undefined;
   const change = lacks.map((lack) => lack.change).join(", and ");
-  // A node with another fault, such as a failed engine, may not be able to send its data.
+  // Advise a move only if the node merely lacks room. With another fault, such as a failed engine, it may be unable to
+  // send the data.
   const movesAway = canMove && lacks.every(isLackOfRoom);
   return {
     cause: "full",
@@ -209,15 +217,21 @@ function refusalCause(awaiting: Awaiting, host: Node): Cause | undefined {
   };
 }
 
-/** What ends the wait of a replica that may start without its data; empty unless its node may be rebooting. */
+/**
+ * For a replica that may start without its data: how to end the wait for its node, which may be rebooting. Empty if no
+ * reboot is awaited.
+ */
 function bootAdvice(host: Node | undefined): string {
-  // Without an absence, the node was evicted or has left.
+  // A node that is down without an absence record was evicted or has left, so nobody waits for it.
   if (!host?.status?.absence || !isLost(host) || !isBootAwaited(host)) return "";
   const name = host.description?.hostname || host.id;
   return `if node ${name} is not back within the swarm's --reboot-grace, it starts elsewhere without its data. If that machine is off, do that now: swarm node evict ${shellWord(name)}`;
 }
 
-/** What a task waits for whose service has opted out, but whose node may be rebooting; empty for any other task. */
+/**
+ * What a task waits for if its service may start without its data, but the node with that data may be rebooting; empty
+ * for any other task.
+ */
 export function bootWaitText(view: StoreView, task: Task): string {
   const service = view.service.get(task.serviceId);
   if (!service || task.nodeId !== "" || !isLive(task)) return "";
@@ -226,7 +240,10 @@ export function bootWaitText(view: StoreView, task: Task): string {
   return `the node with its data to boot: ${advice}`;
 }
 
-/** How a service opts out; empty if its own setting or that of the swarm leaves no such way. */
+/**
+ * Advice on the label that lets the service start without its data; empty if the service already has a volume setting,
+ * or the swarm's policy forbids it.
+ */
 function optOutAdvice({ view, service, nodeId }: Awaiting): readonly string[] {
   const [cluster] = view.cluster.all();
   const isSet = isSticky(service) || service.spec?.task?.placement?.startsEmpty;
@@ -237,7 +254,7 @@ function optOutAdvice({ view, service, nodeId }: Awaiting): readonly string[] {
   return [`If its data is disposable${inFile}: ${command}${then && `. Then, ${then}`}`];
 }
 
-/** The node that a task without one waits for; empty if it waits for none. */
+/** The id of the node whose data an unassigned task waits for; empty if it waits for none. */
 function awaitedNode(view: StoreView, replica: StoredReplica, task: Task): string {
   if (task.volumeWait !== VolumeWait.LOST) return task.volumeNodeId;
   return copiesUsedBy(view, replica).find(({ nodeId }) => !view.node.get(nodeId))?.nodeId ?? "";
@@ -252,7 +269,7 @@ function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | 
   if (nodeId === "" || (task.nodeId !== "" ? !isLost(host) : !isAway && isSilent(host)))
     return undefined;
   const data = dataAt(view, replica, nodeId);
-  // Even a service that has opted out leaves a directory only if its node fails.
+  // Even a service that may start without its data leaves a bind-mounted directory behind only if its node fails.
   const keepsDirectory = data.directories.length > 0 && !isAway;
   if (!keepsDirectory && !wouldWait(view, replica, nodeId, !host)) return undefined;
   const recorded = [...copiesUsedBy(view, replica), directoriesBefore(task)].find(
@@ -292,7 +309,7 @@ function writerWait(view: StoreView, service: Service, task: Task): ReplicaWait 
   });
 }
 
-/** The waits that only a step on a node ends, which no member of a team may take. */
+/** Causes of a wait that only an action on a node ends. Members of a team may not take those, so they need an admin. */
 const ADMINS_CAUSES: ReadonlySet<string> = new Set(["down", "drained", "paused", "shared-storage"]);
 
 /** The wait of the task's replica; undefined if it does not wait because of its data. */

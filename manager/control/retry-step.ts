@@ -14,7 +14,7 @@ export function withStepRetried(tx: Transaction, service: Service): Service {
   if (!status?.error || status.digest !== digestOf(spec?.task)) return service;
   const job = tx.view.service.get(status.jobId);
   const [task] = tx.view.task.by("service", status.jobId);
-  // By removing the job, a user declares that it has ended on a lost node.
+  // If the step's node is lost, a user confirms that the step has ended by removing its job.
   if (task?.nodeId && !hasEnded(task) && (job || !isLost(tx.view.node.get(task.nodeId))))
     throw failedPrecondition(
       `an init step of service ${spec?.annotations?.name} may still be running, so it is not started again: ` +

@@ -147,7 +147,10 @@ function commonShares({ id }: Service, view: StoreView): readonly string[] {
   return shares.filter((source) => others.some((task) => sharesOf(task).includes(source)));
 }
 
-/** The running tasks of a service have the same mounts, so one stands for all. */
+/**
+ * The shared storage that should have one writer, but on which a successor would start without waiting for `swarm node
+ * evict`. One running task is checked, because all have the same mounts.
+ */
 function unguardedShares(service: Service, view: StoreView): readonly string[] {
   const [task] = view.task.by("running", service.id);
   if (!task || !storageOf(task.spec).isWritable) return [];
@@ -165,7 +168,10 @@ export function completedSlots({ id, spec }: Service, view: StoreView): number {
   }).length;
 }
 
-/** The tasks of a replicated service are rarely read: clients poll these counts, and it may have 100,000. */
+/**
+ * Counts the tasks of a service. For a replicated service it uses the index and avoids reading them: clients poll these
+ * counts, and it may have 100,000 tasks.
+ */
 function countsOf(
   service: Service,
   view: StoreView,

@@ -130,7 +130,10 @@ export function checkPorts(
   }
 }
 
-/** Gives a dry run the refusal that the store gives a new service whose name is taken. */
+/**
+ * Throws the error that the store would throw for a new service whose name is taken. For dry runs, which do not reach
+ * the store.
+ */
 export function checkNewName(view: StoreView, spec: ServiceSpec | null): void {
   const name = nameOf({ spec });
   if (view.service.named(name).size > 0)
@@ -165,7 +168,10 @@ function checkSecretsAndConfigs(view: StoreView, spec: ServiceSpec): void {
   );
 }
 
-/** Refuses secrets that no variable can hold. Only a node can check the result of a template. */
+/**
+ * Refuses secret variables whose secret cannot be the value of an environment variable. Templated secrets are skipped:
+ * only a node can check their result.
+ */
 function checkSecretValues(view: StoreView, { task }: ServiceSpec): void {
   const entries = new Map<string, string>();
   for (const { secrets, secretEnv } of effectiveContainers(task)) {
@@ -184,7 +190,10 @@ function dependenciesOf(view: StoreView, name: string): readonly string[] {
   return service?.spec?.dependsOn.map(({ serviceName }) => serviceName) ?? [];
 }
 
-/** What the checks of many services ask about all services. A search for each of them would take quadratic time. */
+/**
+ * Facts about all services, computed once for the checks of many services. Searching again for each service would take
+ * quadratic time.
+ */
 export interface Survey {
   readonly hasNoCycle: boolean;
   readonly tasks: number;

@@ -80,7 +80,10 @@ function noPreviousSpec(service: Service): SwarmError {
 export interface ServiceUpdateOptions {
   readonly nowMs: number;
   readonly registryAuthFromPrevious: boolean;
-  /** See {@link isProven}. If false, the previous spec is kept. */
+  /**
+   * Whether the current spec is a valid rollback target ({@link isProven}). If not, the previous spec stays the
+   * rollback target.
+   */
   readonly isProven: boolean;
 }
 
@@ -161,7 +164,7 @@ export function updatedService(
     loadScale,
     endedProtection: endedProtectionAfter(service, spec),
     formerSites: formerSitesAfter(service, spec),
-    // A rollback keeps the owner.
+    // The previous spec gets the new team label, so that a rollback does not change the owner.
     previousSpec: previous && withLabel(withoutStop(previous), TEAM_LABEL, ownerOf(spec)),
     ...(options.isProven && { previousSpecVersion: service.specVersion }),
     updateStatus: staysUnderWay(service, spec) ? withChangeNoted(service.updateStatus) : null,

@@ -52,11 +52,11 @@ export interface Draft {
 interface Writer {
   readonly modules: ControlModules;
   readonly call: Call;
-  /** The state to check against. It has the service as it is stored. */
+  /** The state to check against. In it, the service still has its stored spec. */
   readonly view: StoreView;
   /** @default the checks search all services of `view` */
   readonly survey?: Survey;
-  /** Those of `view`. @default they are added up */
+  /** The teams' quota usage in `view`. @default it is computed from `view` */
   readonly usages?: Usages;
 }
 
@@ -112,8 +112,9 @@ function planned(
     return rolledBackService(stored, nowMs);
   }
   const asked = behindProxy(view, wanted);
-  // Otherwise the name of a network would count as a change of the tasks, and end a running update. A stopped service has
-  // nothing to monitor, and its deployment should not inherit a paused rollback.
+  // Resolve network names first, or a name in place of its id would count as a change of the tasks and end a running
+  // update. A stopped service skips this: it has no update to monitor, and its deployment should not inherit a paused
+  // rollback.
   const comparable = stored.spec?.stopped ? asked : resolveNetworks(view, asked);
   const updated = updatedService(stored, comparable, {
     nowMs,
@@ -121,7 +122,7 @@ function planned(
     isProven: isProven(stored, view),
   });
   const service = request.startAgain ? startedService(updated, nowMs) : updated;
-  // A change of labels or replicas alone leaves a release in steps paused.
+  // `retry` clears a paused update. Without it, a change of only labels or replicas leaves a stepwise release paused.
   const isPaused = service.updateStatus?.state === UpdateStatusState.PAUSED;
   return retry && isPaused ? { ...service, updateStatus: null } : service;
 }
@@ -137,9 +138,10 @@ export function updateDraft(
   const isRollback =
     Boolean(request.rollbackTo || request.rollbackWithoutRunTo) ||
     request.rollback === UpdateServiceRequestRollback.PREVIOUS;
-  // The later request wins over a stop, start or removal that is not finished.
+  // This request cancels any unfinished intent to stop, start or remove the service.
   const service = { ...planned(stored, request, view, nowMs), intent: null };
-  // As after an abort, a second rollback must not return to a spec that has not served well, or to a release that was undone.
+  // Forget the spec that is rolled back if it never worked, or belongs to a stack release that is undone. As after an
+  // abort, a second rollback must not return to it.
   const isDiscarded = isRollback && (isOfRelease || !isProven(stored, view));
   return {
     service: isDiscarded ? { ...service, previousSpec: null, previousSpecVersion: null } : service,

@@ -175,11 +175,14 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action, seen }, c
   return { service: current(modules, written) };
 };
 
-/** Once a restore has given up, only the hold keeps a replica off its volumes, and a new service of that name would have none. */
+/**
+ * Refuses to remove a service whose restore failed halfway. Only the service's pinned hold keeps replicas off the
+ * half-restored volumes, and a new service of that name would have no such hold.
+ */
 function mustNotBeHalfRestored(view: StoreView, service: Service): void {
   const name = nameOf(service);
   const pinned = service.holds.find(({ isPinned }) => isPinned);
-  // On a node that was removed, no restore can be finished.
+  // Allow the removal if the volumes' nodes are all removed, because no restore can be finished there.
   const copies = [...view.volumeCopy.by("service", name)];
   if (!pinned || !copies.some(({ nodeId }) => view.node.get(nodeId))) return;
   throw failedPrecondition(
@@ -204,8 +207,8 @@ const removeService: Rpc<"removeService"> = async ({ store, clock }, request, ca
 
 export function serviceApi(modules: ControlModules) {
   const { store } = modules;
-  // Concurrent changes under one quota conflict, and `store.update` repeats each only a few times.
-  // Members also take turns, so that only one team gets the name of a new volume.
+  // Serializes the writes that count against a quota: concurrent ones conflict, and `store.update` retries only a few
+  // times. All writes of team members are serialized too, so that only one team gets the name of a new volume.
   const underQuota = new Limit(1);
   const inTurn = <T>(
     spec: ServiceSpec | null,
@@ -213,7 +216,7 @@ export function serviceApi(modules: ControlModules) {
     write: () => Promise<T>,
   ): Promise<T> =>
     caller.team || limitedTeam(store.view, spec) ? underQuota.run(write, signal) : write();
-  /** Those that change the record of a stack conflict as well. */
+  /** Whether the service belongs to a stack. Its removal changes the stack's record, so it is serialized too. */
   const isOfStack = (ref: string): boolean =>
     [store.view.service.get(ref), ...store.view.service.named(ref)].some(
       (service) => labelOf(service?.spec, STACK_LABEL) !== "",
@@ -240,7 +243,7 @@ export function serviceApi(modules: ControlModules) {
       underQuota.run(() => deployStack(modules, request, call), call.signal),
     updateStack: (request, call) =>
       underQuota.run(() => updateStack(modules, request, call), call.signal),
-    // The version of the state is a request's id, so no two may be built on the same.
+    // An intent's id is the version of the state, so no two intents may be recorded on the same version.
     recordIntent: (request, call) =>
       underQuota.run(() => recordIntent(modules, request, call), call.signal),
     listServiceStatuses: async ({ serviceIds }) => ({

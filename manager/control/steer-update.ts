@@ -15,7 +15,7 @@ import { rollbackTo } from "../../model/site-protection.ts";
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatusState;
 
-/** The service after a user has continued, paused or aborted its update or rollback. */
+/** The update or rollback that a user continues, pauses or aborts. */
 interface Steering {
   readonly service: Service;
   readonly status: UpdateStatus;
@@ -31,7 +31,8 @@ export function steered(
   action: SteerUpdateRequestAction,
   nowMs: number,
 ): Service {
-  // From here on the state is the user's doing. The orchestrator notes an obstacle again if it still holds.
+  // The user now determines the state, so clear the recorded obstacle. The orchestrator records it again if it still
+  // exists.
   const status = service.updateStatus && {
     ...service.updateStatus,
     obstacle: UpdateStatusObstacle.NONE,
@@ -78,7 +79,7 @@ function continued({ service, status, nowMs }: Steering): UpdateStatus {
     const step = release && steps[release.step];
     if (step?.action !== "pauseNs" || release?.gatesSinceMs !== 0)
       throw refusal(service, "is being updated and does not wait");
-    // A pause that began at the epoch has expired on any clock.
+    // Ends the pause by moving its start to the epoch, so that it has expired on any clock.
     return { ...status, release: release && { ...release, stepSinceMs: 0 } };
   }
   if (status.state === ROLLBACK_STARTED) throw refusal(service, "is being rolled back already");

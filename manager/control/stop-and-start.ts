@@ -1,4 +1,4 @@
-/** What stopping and starting change in a service, beside its spec. */
+/** Updates a service's update status and start count when a user stops or starts it. */
 import { timeAsId } from "../../lib/timeline.ts";
 import { withoutStop } from "../../model/stopped.ts";
 import { isUpdating } from "../../model/update-options.ts";
@@ -14,25 +14,34 @@ function encoded(spec: ServiceSpec): Buffer {
   return Buffer.from(codec("ServiceSpec").encode(withoutStop(spec)));
 }
 
-/** Whether `after` only stops or starts the service. That is no release, so its rollback target and its update stay. */
+/**
+ * Whether `after` only stops or starts the service. That is not a new release, so the rollback target and the update
+ * status are kept.
+ */
 export function differsOnlyInStop(before: ServiceSpec | null, after: ServiceSpec): boolean {
   if (!before || !(before.stopped || after.stopped)) return false;
   return encoded(before).equals(encoded(after));
 }
 
-/** The status of an update that outlasts a user's change. Clients would take its rollback for that of the change. */
+/**
+ * Marks a running rollback as older than the user's change, so that clients do not report it as a rollback of that
+ * change.
+ */
 export function withChangeNoted(status: UpdateStatus | null): UpdateStatus | null {
   const isBack = status?.state === UpdateStatusState.ROLLBACK_STARTED;
   return isBack ? { ...status, isChangedSince: true } : status;
 }
 
-/** The time of the stop counts towards no deadline, and the tasks that start now are watched from the beginning. */
+/**
+ * Resumes an update after a start. Its deadlines restart, so the time while stopped does not count, and the new tasks
+ * are monitored from the beginning.
+ */
 function continued(status: UpdateStatus, nowMs: number): UpdateStatus {
   const release = status.release && { ...status.release, stepSinceMs: nowMs, gatesSinceMs: 0 };
   return { ...status, startedAtMs: timeAsId(status.startedAtMs, nowMs), release };
 }
 
-/** An update that has reported its success was only watching the tasks that now end. */
+/** Completes an update that had already converged. It was only monitoring the tasks that the stop now ends. */
 function finished(status: UpdateStatus, nowMs: number): UpdateStatus {
   const isBack = status.state === UpdateStatusState.ROLLBACK_STARTED;
   return {
@@ -44,7 +53,7 @@ function finished(status: UpdateStatus, nowMs: number): UpdateStatus {
   };
 }
 
-/** `service` with what follows if its spec stops or starts `stored`. */
+/** `service` with its update status adjusted if its spec stops or starts `stored`. A start also increments `starts`. */
 export function withStopNoted(service: Service, stored: Service, nowMs: number): Service {
   if (service.spec?.stopped === stored.spec?.stopped) return service;
   const status = isUpdating(service) ? service.updateStatus : null;
@@ -52,7 +61,7 @@ export function withStopNoted(service: Service, stored: Service, nowMs: number):
     const updateStatus = status?.hasConverged ? finished(status, nowMs) : service.updateStatus;
     return { ...service, updateStatus };
   }
-  // Clients would take the result of an earlier update for that of the start.
+  // Drop the status of a completed update, which clients would mistake for the result of the start.
   const open = service.updateStatus?.completedAtMs ? null : service.updateStatus;
   const updateStatus = status ? withChangeNoted(continued(status, nowMs)) : open;
   const lastStopTimeoutNs = stored.spec?.stopTimeoutNs ?? null;

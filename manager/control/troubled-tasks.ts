@@ -35,14 +35,18 @@ type Cause =
   | "sidecar"
   | "restarted";
 
-/** It may have been meant to keep running. */
+/**
+ * Whether the task exited with 0 and is not restarted. That needs attention, because it may have been meant to keep
+ * running.
+ */
 function hasExited(task: Task, view: StoreView): boolean {
   return hasSucceeded(task) && mayComplete(view.service.get(task.serviceId)?.spec ?? null);
 }
 
 /** Why the slot with these tasks needs attention; undefined if it does not. */
 function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
-  // Nobody watches such a run, and only its tasks tell whether its command goes on, has ended or was cut off.
+  // A detached run is always listed: no client watches it, and only its tasks show whether its command is running, has
+  // ended or was interrupted.
   const service = view.service.get(tasks[0]?.serviceId ?? "");
   if (labelOf(service?.spec ?? null, DETACHED_LABEL) !== "") return "detached";
   const mayRunOn = (task: Task): boolean => isOnNode(task) && isLost(view.node.get(task.nodeId));

@@ -15,7 +15,8 @@ export function dataRulesOf(
   service: Service,
   store: { readonly view: StoreView },
 ): Pick<PlannedService, "bindingOf" | "staysWithData" | "keptData"> {
-  // A forecast yields between slots, and a view is valid only until then.
+  // Look the view up anew each time: a forecast yields to the event loop between slots, and a view is valid only until
+  // then.
   const lookup = volumeLookupAt(store);
   const [cluster] = store.view.cluster.all();
   const graces = gracesOf(cluster);

@@ -69,7 +69,7 @@ function countsOf(spec: ServiceSpec | null): readonly Count[] {
   ];
 }
 
-/** Refuses a spec beyond a limit, unless the stored spec `before` is as large. */
+/** Refuses a spec that exceeds a limit, unless the stored spec `before` exceeds it at least as much. */
 export function checkCounts(spec: ServiceSpec, before: ServiceSpec | null): void {
   for (const [at, [what, count, max]] of countsOf(spec).entries())
     if (count > max && count > (countsOf(before)[at]?.[1] ?? 0))

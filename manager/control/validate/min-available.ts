@@ -2,7 +2,7 @@ import { invalid } from "../../../lib/errors.ts";
 import { UpdateConfigOrder, type ServiceSpec } from "../../../proto/generated.ts";
 import { isJob } from "../../../model/workload.ts";
 
-/** Refuses a limit that the service could not keep, or under which it could never be updated. */
+/** Refuses a `skep.min-available` that the service could not meet, or under which it could never be updated. */
 export function checkMinAvailable(spec: ServiceSpec): void {
   const { minAvailable } = spec;
   if (minAvailable === 0) return;

@@ -214,7 +214,10 @@ function checkMode(spec: ServiceSpec): void {
 
 const PAUSE_LIMIT_NS = { min: 1e9, max: 3_600e9 };
 
-/** The swarm's schedule has no task to run a command in, and always pauses. */
+/**
+ * Checks the swarm's default backup schedule. It always pauses the tasks and runs no command, so those options are
+ * refused.
+ */
 export function checkSwarmBackup(backup: VolumeBackup | null): void {
   if (!backup) return;
   const schedule = make("Schedule", { cron: backup.cron, timeZone: backup.timeZone });

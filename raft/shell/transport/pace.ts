@@ -9,7 +9,7 @@ export const SNAPSHOT_BYTES_PER_SECOND = 50 * 1024 * 1024;
 const SECOND_MS = 1000;
 
 /** Limits the combined rate of all users to a number of bytes per second. */
-export class TimeSlicer {
+export class Pace {
   readonly #bytesPerSecond: number;
   readonly #clock: Clock;
   /** When the bytes counted so far will have been sent at the allowed rate, monotonic ms. */
