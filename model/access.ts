@@ -13,7 +13,10 @@ export function subjectsOf({ user, groups }: AccessTokenSpec): readonly string[]
   return [`user:${user}`, ...groups.map((group) => `group:${group}`)];
 }
 
-/** Whether it is a session whose role comes from a node's socket or access file. Bindings of the same name do not apply to it. */
+/**
+ * Whether the token is a session whose role comes from a node's socket or access file. Role bindings for the same user
+ * name do not apply to it.
+ */
 export function isNodeSession({ purpose, parentId, providerId }: AccessTokenSpec): boolean {
   return purpose === TokenPurpose.SESSION && parentId === "" && providerId === "";
 }

@@ -12,7 +12,10 @@ export function countsOf({ keep, keepDaily, keepWeekly, keepMonthly }: VolumeBac
   return { last, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
 }
 
-/** Whether sets may go sooner under `rule`. Another schedule may make them faster. */
+/**
+ * Whether backup sets may expire sooner under `rule` than under `old`. A different schedule counts, because more
+ * frequent backups push old sets out faster.
+ */
 export function mayExpireSooner(rule: Rule, old: Rule): boolean {
   if (!rule || !old) return Boolean(rule) !== Boolean(old);
   return (
@@ -22,7 +25,10 @@ export function mayExpireSooner(rule: Rule, old: Rule): boolean {
   );
 }
 
-/** `service` as the successor of `stored`. */
+/**
+ * `service`, which replaces `stored`, with `backupRuleChangedAtMs` set to now if its backup sets may expire sooner than
+ * before.
+ */
 export function withRuleChangeNoted(
   service: Service,
   stored: Service | undefined,
@@ -33,7 +39,10 @@ export function withRuleChangeNoted(
     : service;
 }
 
-/** Sets from before this time were made under another rule, or by an earlier service with this name or data. */
+/**
+ * When the retention rule of the service last became stricter. Older backup sets were made under another rule, or by an
+ * earlier service with this name or data.
+ */
 export function ruleChangedAtMs(
   { backupRuleChangedAtMs, meta, spec }: Service,
   cluster: Cluster | undefined,
@@ -41,7 +50,7 @@ export function ruleChangedAtMs(
 ): number {
   const ofSwarmMs = spec?.volumeBackup ? 0 : (cluster?.backupRuleChangedAtMs ?? 0);
   const times = [backupRuleChangedAtMs, ofSwarmMs, meta?.createdAtMs ?? 0];
-  // A time from a clock that was far ahead must not hide a real change.
+  // Ignore times far in the future. They come from a clock that was ahead, and would hide a real change.
   return Math.max(0, ...times.filter((ms) => ms - nowMs < CHANGE_GRACE_MS));
 }
 
@@ -51,7 +60,10 @@ export function clockSetBackAtMs({ backupStatus }: Service, nowMs: number): numb
   return isAhead(backupStatus.madeAtMs, nowMs) ? nowMs : backupStatus.clockSetBackAtMs;
 }
 
-/** `BackupStatus.keptCounts` after a backup by `rule`. */
+/**
+ * The retention counts to record in `BackupStatus.keptCounts` after a backup under `rule`. If the rule has lowered
+ * them, the old counts stay for a grace period, so that a mistaken change deletes no backups at once.
+ */
 export function keptCountsOf(
   service: Service,
   rule: VolumeBackup,
@@ -63,7 +75,10 @@ export function keptCountsOf(
   return old && isInGrace && keepsFewer(counts, old) ? old : counts;
 }
 
-/** Null unless `rule` keeps fewer sets than the service has been keeping. */
+/**
+ * The old and new retention counts, and when the grace period for the old ones ends. Null unless `rule` retains fewer
+ * backup sets than the service has been retaining.
+ */
 export function loweredCountsOf(
   service: Service,
   rule: VolumeBackup,

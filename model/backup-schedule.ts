@@ -1,4 +1,7 @@
-/** Which backup schedule applies to a service, and since when it counts. */
+/**
+ * Decides which backup rule (schedule and retention) applies to a service, and records since when its schedule is in
+ * force.
+ */
 import { DEFAULTS } from "../contract/defaults.ts";
 import { isAhead } from "../lib/schedule.ts";
 import { make } from "../proto/codec.ts";
@@ -14,10 +17,16 @@ import { withRuleChangeNoted } from "./backup-retention.ts";
 import { storesBackupSwitch } from "./capability.ts";
 import { hasRegistered } from "./task-state.ts";
 
-/** The rule of a swarm without a schedule of its own. Nobody has asked for its backups, so their pauses and space are limited. */
+/**
+ * The rule of a swarm without a schedule of its own. Nobody has asked for these backups, so the pauses and the disk
+ * space that they may take are limited.
+ */
 export const DEFAULT_RULE: VolumeBackup = make("VolumeBackup", { cron: DEFAULTS.backupSchedule });
 
-/** For a backup that a user requests where nobody has set a schedule. It is not {@link DEFAULT_RULE}, whose limits do not apply. */
+/**
+ * The rule for a backup that a user requests where nobody has set a schedule. It is a separate object because {@link
+ * DEFAULT_RULE} is recognized by identity, and its limits must not apply here.
+ */
 const REQUESTED_RULE: VolumeBackup = { ...DEFAULT_RULE };
 
 /** The default schedule waits this long after it has come into force, so that it does not pause services during an upgrade. */
@@ -28,7 +37,10 @@ export function swarmRuleOf(spec: ClusterSpec | null | undefined): VolumeBackup 
   return spec?.volumeBackup ?? (!spec || spec.makesNoBackups ? undefined : DEFAULT_RULE);
 }
 
-/** A service that exists for one task has its volumes from another. */
+/**
+ * Whether the swarm's rule applies to a service without its own. One-off runs and init steps are exempt: their volumes
+ * belong to another service.
+ */
 function followsSwarmRule({ spec, isOneOff, stepOf }: Service): boolean {
   return spec !== null && !spec.needsNoBackup && !isOneOff && stepOf === "";
 }
@@ -52,7 +64,10 @@ export function requestedRuleOf(
   return followsSwarmRule(service) ? REQUESTED_RULE : undefined;
 }
 
-/** The managers of release 0.6.0. No default backup runs while one remains, because nobody could switch it off. */
+/**
+ * The managers that run release 0.6.0, which cannot store the setting that switches backups off. No default backup runs
+ * while one remains.
+ */
 export function managersWithoutSwitch(nodes: Iterable<Node>): readonly Node[] {
   return Iterator.from(nodes)
     .filter((node) => node.role === NodeRole.MANAGER && hasRegistered(node))
@@ -75,7 +90,10 @@ function hasSameTimes(a: VolumeBackup, b: VolumeBackup | null | undefined): bool
   return a.cron === b?.cron && a.timeZone === b.timeZone;
 }
 
-/** Since when the swarm's schedule counts, once `spec` has replaced that of `stored`. */
+/**
+ * The new `backupScheduleSetAtMs` of the cluster when `spec` replaces that of `stored`: unchanged if the schedule is,
+ * and 0 if backups are off.
+ */
 export function swarmScheduleSetAtMs(spec: ClusterSpec, stored: Cluster, nowMs: number): number {
   const [rule, old] = [swarmRuleOf(spec), swarmRuleOf(stored.spec)];
   if (!rule) return 0;
@@ -83,7 +101,10 @@ export function swarmScheduleSetAtMs(spec: ClusterSpec, stored: Cluster, nowMs: 
   return isKept ? stored.backupScheduleSetAtMs : nowMs;
 }
 
-/** `service` as the successor of `stored`. Whoever writes a spec calls this, so a rollback is a change like any other. */
+/**
+ * `written`, which replaces `stored`, with the times of its backup schedule and retention changes updated. Every writer
+ * of a spec calls this, so a rollback counts like any other change.
+ */
 export function withScheduleNoted(
   written: Service,
   stored: Service | undefined,
@@ -97,7 +118,7 @@ export function withScheduleNoted(
     const backupScheduleSetAtMs = isFreed ? nowMs : (stored?.backupScheduleSetAtMs ?? 0);
     return { ...service, backupScheduleSetAtMs };
   }
-  // One that was created stopped has had nothing to back up.
+  // A service that was created stopped has had nothing to back up, so its schedule begins at its first start.
   const isFirstStart = stored?.spec?.stopped && !service.spec?.stopped && !stored.backupStatus;
   const isKept = stored && hasSameTimes(rule, old) && !isFirstStart;
   return { ...service, backupScheduleSetAtMs: isKept ? stored.backupScheduleSetAtMs : nowMs };

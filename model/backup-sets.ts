@@ -1,4 +1,7 @@
-/** A set has the backups of all volumes of one replica, from one moment. Changes nothing. */
+/**
+ * Chooses among stored backups. A backup set has one backup file for each volume of one replica, all from the same
+ * moment. Pure.
+ */
 import { parseBackupId, setIdOf } from "../contract/backup-id.ts";
 import { isImageVolume } from "../contract/image-volume.ts";
 import type { StoredBackup } from "../proto/generated.ts";
@@ -13,7 +16,7 @@ export function volumeOf({ id }: StoredBackup): string {
   return parseBackupId(id)?.volume ?? "";
 }
 
-/** The files whose set has a file for each of its volumes. Others were left by an attempt that has failed. */
+/** The files whose set is complete, with a file for each of its volumes. Incomplete sets were left by failed backups. */
 export function completeAmong(files: readonly StoredBackup[]): readonly StoredBackup[] {
   const present = new Set(files.map((file) => `${setOf(file)}/${volumeOf(file)}`));
   return files.filter((file) =>
@@ -22,8 +25,8 @@ export function completeAmong(files: readonly StoredBackup[]): readonly StoredBa
 }
 
 /**
- * The candidates that come after a file of a whole set: one that has lost none of the wanted volumes to damage. A set that
- * lacks a volume because it never had that one is whole.
+ * For each volume, the candidates that rank below a file of an intact set. A set is intact if it has lost none of the
+ * wanted volumes to damage; a volume that it never had does not count.
  * @param all the candidates, and the files that are sound but were passed over
  */
 function outdatedAmong(
@@ -42,7 +45,10 @@ function outdatedAmong(
   );
 }
 
-/** The files that are not `live`, however old they are. If there are none, a live one is better than nothing. */
+/**
+ * The files that are not `live`, however old they are. A live file was read while another service could write, and may
+ * be inconsistent. If all files are live, returns them all.
+ */
 export function preferredAmong(
   files: readonly StoredBackup[],
   live: ReadonlySet<StoredBackup>,
@@ -52,9 +58,10 @@ export function preferredAmong(
 }
 
 /**
- * Chooses one file for each volume so that they fit together: from the set that covers the most of them, and of such sets
- * from the best. Volumes that it does not cover are chosen in the same way. One without any file is left out.
- * Sets change their shape with schedules and images, so a set comes last if later ones have all its volumes but those of images.
+ * Chooses one backup file for each volume, from as few sets as possible so that the files are consistent with each
+ * other. Takes the set that covers the most volumes, the best one among equals, and repeats for the volumes that
+ * remain. A volume without any file is left out. A set ranks last if newer sets have all its volumes except those that
+ * an image declares, because the volumes in a set change with schedules and images.
  * @param offered the files of complete sets for each volume, the best first
  * @param live those of them that were read while another service could write; see {@link preferredAmong}
  */

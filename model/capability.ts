@@ -14,8 +14,8 @@ const CAPABILITY_VERSION = 2;
 const BASELINE_CAPABILITY_VERSION = 1;
 
 /**
- * Release 0.6.0 has these names instead of a number. Its nodes report them, and its leader withholds or stops the tasks of a
- * node that lacks one. Never add to this list.
+ * Release 0.6.0 has these feature names instead of a capability version. Its nodes report them, and its leader
+ * withholds or stops the tasks of a node that lacks one. Never add to this list.
  */
 const BASELINE_FEATURES: readonly string[] = `
   native-networks port-addresses data backups volume-reports keeps-replaced image-configs container-options volume-access
@@ -49,7 +49,7 @@ export function isSupported(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= BASELINE_CAPABILITY_VERSION;
 }
 
-/** Whether the node's tasks get the volume of a changed file. */
+/** Whether the node can mount a volume in place of a bind-mounted file that a task has changed. */
 export function mountsFileVolumes(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
@@ -94,7 +94,7 @@ export function pausesProcesses(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
-/** Whether the node reports the progress of work that sends nothing. */
+/** Whether the node reports progress during data operations that send no data. */
 export function reportsActivity(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }

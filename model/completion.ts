@@ -1,4 +1,4 @@
-/** Services that are not jobs, and may still end for good with exit code 0. */
+/** Rules for services that are not jobs, but may end for good by exiting with code 0, as in Compose. */
 import { COMPOSE_LABEL } from "../contract/api/labels.ts";
 import {
   RestartPolicyCondition,
@@ -10,11 +10,13 @@ import { labelOf } from "./owner.ts";
 import { hasSucceeded } from "./task-state.ts";
 
 /**
- * Whether a task that exits with 0 by itself completes its slot. In Compose mode, only a policy that says so restarts it.
- * The rule is not written into the spec, because a changed restart policy would replace the tasks of deployed projects.
+ * Whether a task that exits with 0 by itself completes its slot. In Compose mode it does, unless the restart condition
+ * is explicitly `any`. This default is not written into the spec, because a changed restart policy would replace the
+ * tasks of deployed projects.
  */
 export function mayComplete(spec: ServiceSpec | null): boolean {
-  // Compose has no global mode, and the counts of such a service would not show that a node lacks its task.
+  // Only for replicated services: Compose has no global mode, and a global service's counts would not show that a node
+  // lacks its task.
   if (spec?.mode !== "replicated" || labelOf(spec, COMPOSE_LABEL) !== "true") return false;
   return spec.task?.restart?.condition !== RestartPolicyCondition.ANY;
 }
@@ -29,7 +31,7 @@ export function endedAsMeant(task: Task, { spec }: Service): boolean {
   return hasSucceeded(task) && mayComplete(spec) && !isServer(spec);
 }
 
-/** Whether the task, which is not a job's, gets a successor after every end but an exit with 0 by itself. */
+/** Whether the task is restarted after any end except an exit with code 0. False for the tasks of jobs. */
 export function restartsUnlessComplete({ spec, jobIteration, serviceAnnotations }: Task): boolean {
   if (jobIteration) return false;
   if (spec?.restart) return spec.restart.condition === RestartPolicyCondition.ON_FAILURE;

@@ -10,7 +10,10 @@ interface ComposeService {
   readonly key: string;
 }
 
-/** Undefined outside Compose mode, and for one-off services, which belong to no stack. */
+/**
+ * The Compose project and service key of a service. Undefined outside Compose mode, and for one-off services, which
+ * belong to no stack.
+ */
 function composeServiceOf(
   annotations: Annotations | null,
   task: TaskSpec | null,
@@ -20,7 +23,8 @@ function composeServiceOf(
   if (labels[COMPOSE_LABEL] !== "true" || !project || !name.startsWith(`${project}_`))
     return undefined;
   const short = name.slice(project.length + 1);
-  // The service's name has dashes for the dots of its key. The key itself is its last alias.
+  // Dots in the Compose key become dashes in the service's name. The original key is the last network alias that
+  // matches.
   const aliases = task?.networks.flatMap((network) => network.aliases) ?? [];
   return { project, key: aliases.findLast((one) => one.replaceAll(".", "-") === short) ?? short };
 }

@@ -1,6 +1,7 @@
 /**
- * A process that an operator has specified is *confined*: its node gives it no account unless an admin has granted that,
- * and no way to gain privileges. Managers see only the text of `user`, so the node checks what that means there.
+ * A process that an operator (a role below admin) has specified is *confined*: its node runs it only under an account
+ * that an admin has granted, and lets it gain no privileges. Managers see only the text of `user`, so the node checks
+ * which account that names there.
  */
 import { codec, make } from "../proto/codec.ts";
 import type {
@@ -22,7 +23,10 @@ export function asksForRootOrGroups({ user, groups }: ProcessSpec): boolean {
   return /^(|root|0+)$|:/.test(user) || groups.length > 0;
 }
 
-/** Whether `user` names an account on every node. A number may have one on some. */
+/**
+ * Whether an admin has to grant `user` on any node. A numeric id needs a grant only on nodes where it belongs to an
+ * account, so the node decides.
+ */
 export function needsGrant(user: string): boolean {
   return user !== NOBODY && !/^\d+$/.test(user);
 }
@@ -32,8 +36,9 @@ const SYSTEM_PATH =
   /^\/(etc|usr(?!\/(local\/)?(share|src)\/)|s?bin|lib\w*|nix|proc|sys|dev|run|var\/(run|db|lib\/(sss|samba|misc|extrausers)))(\/|$)|^\/var(\/lib)?$/;
 
 /**
- * Whether a confined process may not mount anything at the normalised `path`. The programs that start its commands run as
- * root among its mounts, whose content it decides. So no mount may cover their files, or lead one of the `others` there.
+ * Whether a confined process may not mount anything at the normalised `path`. The helper programs that start its
+ * commands run as root and see its mounts, whose content the process controls. So no mount may cover system files, or
+ * contain one of the `others`, which a symbolic link could then redirect there.
  */
 export function isUnsafeTarget(path: string, others: readonly string[]): boolean {
   return SYSTEM_PATH.test(path) || others.some((other) => `${other}/`.startsWith(`${path}/`));
@@ -93,7 +98,10 @@ function commandsOf(spec: ServiceSpec | null): readonly string[] {
   return [spec?.release?.gateCommand ?? "", command, check];
 }
 
-/** Whether `spec` runs nothing that `before` did not, in its tasks or as their commands. */
+/**
+ * Whether `spec` runs nothing that `before` did not: its task spec is equivalent, and it has no new gate or backup
+ * command.
+ */
 export function runsTheSame(spec: ServiceSpec | null, before: ServiceSpec | null): boolean {
   const commands = commandsOf(before);
   return (

@@ -95,7 +95,7 @@ export function stepContainer(main: ContainerSpec, step: ExtraContainer): Contai
     ),
     configs: overlaid(main.configs, own.configs, (one) => one.target === "file" && one.file.name),
     healthcheck: make("HealthConfig", { test: ["NONE"] }),
-    // Proxies find their backends by labels.
+    // The step does not inherit the container's labels, by which reverse proxies would take it for a backend.
     labels: Object.fromEntries(
       Object.entries(main.labels).filter(([label]) => label === FILE_KEYS_LABEL),
     ),

@@ -1,4 +1,7 @@
-/** When `depends_on` lets a task start. New code asks more of its dependencies than a task that replaces another. */
+/**
+ * Decides when `depends_on` lets a task start. The first task of a new spec needs its dependencies fully updated and
+ * healthy. A task that only replaces another needs less, so that restarts are not held up.
+ */
 import { COMPOSE_LABEL } from "../contract/api/labels.ts";
 import { groupBy } from "../lib/group-by.ts";
 import {
@@ -32,7 +35,10 @@ import { hasStarted } from "./data/volume-use.ts";
 import { isJob } from "./workload.ts";
 import { precedesStart } from "./stopped.ts";
 
-/** A deployment updates its services one after the other, and a migration may fail before it has reached the last. */
+/**
+ * How long before a dependent's update the rollback of its dependency still counts as part of the same deployment.
+ * Services are updated one after the other, so a migration may fail before the dependent's turn.
+ */
 const DEPLOYMENT_MS = 60_000;
 
 export interface DependencyView {
@@ -43,13 +49,16 @@ export interface DependencyView {
 
 export interface Unmet {
   readonly dependency: ServiceDependency;
-  /** Whether it holds back a spec that has never run, and not the replacement of a task. */
+  /** Whether the dependency delays a spec that has never run, rather than the replacement of a task. */
   readonly holdsRelease: boolean;
-  /** Why it will not be met unless a user acts, to follow "service NAME"; empty if it still may. */
+  /**
+   * Why the dependency cannot be met unless a user acts, phrased to follow "service NAME"; empty if it still may be
+   * met.
+   */
   readonly failure: string;
   /** When the other service last changed. */
   readonly sinceMs: number;
-  /** Whether it is migrating or being updated. */
+  /** Whether the other service is running a migration or being updated. */
   readonly isBusy: boolean;
 }
 
@@ -68,10 +77,12 @@ export function unmetDependencies(
   const isStarting = isStartingAgain(dependent, view);
   return dependencies.flatMap((dependency) => {
     const [service] = view.service.named(dependency.serviceName);
-    // `down` can remove a dependency alone. The others still have to come back after a crash or a reboot.
+    // In Compose mode, a missing dependency does not delay replacements: `down` can remove it alone, and its dependents
+    // must still come back after a crash or a reboot.
     if (!service && !holdsRelease && labelOf(dependent.spec, COMPOSE_LABEL) === "true") return [];
     if (!service) return { dependency, holdsRelease, failure: "", sinceMs: 0, isBusy: false };
-    // Nothing would end the wait for a stopped service. Only new code still needs its migration to have run.
+    // A stopped dependency counts as met, because nothing would end the wait. The exception is a new spec that needs
+    // the dependency, such as a migration, to have completed.
     const needsRun = holdsRelease && dependency.condition === Condition.COMPLETED;
     if (service.spec?.stopped && !needsRun) return [];
     const other = new Dependency(service, dependency.condition, view);
@@ -93,7 +104,7 @@ function isNewRelease(service: Service, view: DependencyView, isEarlier: boolean
     if (isEarlier || (isWanted(task) && !isDirty(task))) return false;
     started.push(task);
   }
-  // Older history does not count: a release that is deployed a second time waits for its migration again.
+  // Only the last started task counts, so that a release that is deployed a second time waits for its migration again.
   const last = newestOf(started);
   return !last || isDirty(last);
 }
@@ -106,7 +117,10 @@ function isStartingAgain(service: Service, view: DependencyView): boolean {
   return true;
 }
 
-/** Whether `service` went back to its old release while the new one of `dependent`, which was meant for it, waited. */
+/**
+ * Whether the dependency `service` was rolled back while the new release of `dependent` waited for it. That release was
+ * meant for the dependency's new version.
+ */
 function wasRolledBackUnder(service: Service, dependent: Service): boolean {
   if (!isRolledBack(service)) return false;
   const waitsSinceMs = dependent.updateStatus?.startedAtMs || (dependent.meta?.updatedAtMs ?? 0);
@@ -117,7 +131,7 @@ function wasRolledBackUnder(service: Service, dependent: Service): boolean {
 class Dependency {
   readonly #service: Service;
   readonly #condition: Condition;
-  /** Without those that may run on lost nodes; for a job, those of its current run. */
+  /** The dependency's tasks, without those that may still run on lost nodes. For a job, only those of its current run. */
   readonly #tasks: readonly Task[];
   /** Those of {@link #tasks} that have the current spec. */
   readonly #current: readonly Task[];
@@ -137,7 +151,10 @@ class Dependency {
     this.#current = isJob(service.spec) ? this.#tasks : this.#tasks.filter((one) => !isDirty(one));
   }
 
-  /** New code needs the dependency's new release: its steps have succeeded, and a task of it meets the condition. */
+  /**
+   * Whether a new spec of the dependent may start: the dependency's init steps have succeeded, and tasks of its current
+   * spec meet the condition.
+   */
   get allowsRelease(): boolean {
     const service = this.#service;
     const imported = importedCompletions(service);
@@ -153,16 +170,22 @@ class Dependency {
     return isWhole && (live.length === 0 || this.#current.some(isHealthy));
   }
 
-  /** A replacement needs one task of any release. Its own migration ran before it first started, so it waits for no job. */
+  /**
+   * Whether a replacement task of `dependent` may start. One task of any release of the dependency is enough. A
+   * replacement waits for no job, because the migration ran before its spec first started.
+   */
   allowsReplacement(dependent: Service): boolean {
     const isOneShot = isJob(this.#service.spec) || this.#condition === Condition.COMPLETED;
-    // Each run of a job is new work, though.
+    // If the dependent is itself a job, each of its runs waits like a new release.
     if (isOneShot) return !isJob(dependent.spec) || this.allowsRelease;
     if (this.#condition === Condition.STARTED) return this.#tasks.some(hasRun);
     return this.#least === 0 || this.#tasks.some(isHealthy);
   }
 
-  /** Whether it has to complete, and was started again. What starts with it waits for that run, unless that fails. */
+  /**
+   * Whether the dependency has to complete, and is running again after a stop and start. Dependents that are started
+   * with it wait for that run, unless it fails.
+   */
   get isRunningAgain(): boolean {
     const { starts, spec } = this.#service;
     if (this.#condition !== Condition.COMPLETED || starts === 0 || spec?.schedule) return false;

@@ -1,4 +1,7 @@
-/** Preconditions for requests that a person has confirmed. A service's version cannot be one, because each status changes it. */
+/**
+ * Fingerprints of a service, sent with a request that a person has confirmed, so that it fails if the service has
+ * changed since they looked. The service's version cannot serve, because every status update changes it.
+ */
 import { failedPrecondition } from "../lib/errors.ts";
 import { UpdateStatusState, type Service } from "../proto/generated.ts";
 import { nameOf } from "./owner.ts";

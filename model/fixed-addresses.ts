@@ -1,8 +1,11 @@
-/** On which networks the fixed addresses of a service are. */
+/** Finds the networks to which the fixed addresses of a service belong. */
 import { subnetWith, type SubnetConfig } from "../contract/fixed-address.ts";
 import type { Endpoint, Network, TaskSpec } from "../proto/generated.ts";
 
-/** The ids of the networks that may have a service's fixed addresses: not the one that it joins for its sites. */
+/**
+ * The ids of the networks that may have a service's fixed addresses: all but the proxy's network, which the service
+ * joins for its sites.
+ */
 export function chosenNetworkIds(task: TaskSpec | null): readonly string[] {
   return task?.networks.flatMap(({ target, forSites }) => (forSites ? [] : target)) ?? [];
 }

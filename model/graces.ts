@@ -65,7 +65,7 @@ export function isBootAwaited(node: Node | undefined): boolean {
 export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Graces): boolean {
   if (!isLost(node)) return false;
   const absence = node?.status?.absence;
-  // Without an absence there is no time to count: the node was removed, has left, or was evicted.
+  // A node that is down without an absence record was removed, has left, or was evicted, so no grace period applies.
   if (!absence) return true;
   // A machine that reboots comes back with its data, so a task with data there waits at least for the boot.
   if ((storageOf(task.spec).holdsReplica || task.hasImageData) && isBootAwaited(node))

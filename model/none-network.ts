@@ -5,7 +5,10 @@ import { make } from "../proto/codec.ts";
 import type { Network } from "../proto/generated.ts";
 import { specDigest } from "./spec-digest.ts";
 
-/** Its ID follows from the cluster's, because a conversion has no randomness. */
+/**
+ * The network's ID is derived from the cluster's, because the upgrade conversion that may create it must be
+ * deterministic.
+ */
 export function noneNetwork(clusterId: string): Network {
   const spec = make("NetworkSpec", {
     annotations: { name: NONE_NETWORK, labels: { [PREDEFINED_LABEL]: "true" } },

@@ -19,7 +19,7 @@ const SENDER_CHARS_MAX = 64;
 export type Sender = Pick<Notification, "ClusterID" | "ClusterName" | "Manager">;
 
 /** Characters that are special in chat messages, and their replacements. */
-const STAND_INS: Readonly<Record<string, string>> = {
+const LOOK_ALIKES: Readonly<Record<string, string>> = {
   "@": "(at)",
   "<": "‹",
   ">": "›",
@@ -35,12 +35,15 @@ const STAND_INS: Readonly<Record<string, string>> = {
   $: "＄",
 };
 
-/** A single line without mentions, links, emoji codes or markup. No escape syntax works in all chat systems. */
+/**
+ * `text` as a single line without mentions, links, emoji codes or markup. Special characters are replaced with
+ * look-alikes, because no escape syntax works in all chat systems.
+ */
 export function inert(text: string): string {
   return text
     .normalize("NFKC")
     .replaceAll(/[\p{C}\s]+/gu, " ")
-    .replaceAll(/[@<>&`*~[\]|\\#$]/g, (char) => STAND_INS[char] ?? "")
+    .replaceAll(/[@<>&`*~[\]|\\#$]/g, (char) => LOOK_ALIKES[char] ?? "")
     // An underscore inside a word is not emphasis, and the names of stack services contain one.
     .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
     // Schemes of URLs, and emoji codes.

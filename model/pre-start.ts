@@ -50,7 +50,10 @@ export function isRolledBack({ updateStatus }: Service): boolean {
   );
 }
 
-/** Whether steps have yet to succeed for the current spec. Only a rollback may rely on a success before the last. */
+/**
+ * Whether init steps have yet to succeed for the current spec. Normally they must be the last steps that succeeded.
+ * After a rollback, any earlier success for that spec is enough.
+ */
 export function needsSteps(service: Service): boolean {
   const task = service.spec?.task;
   if (serviceSteps(task).length === 0) return false;

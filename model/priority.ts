@@ -13,7 +13,10 @@ export function yieldsTo(priority: number, task: Task, spec?: ServiceSpec | null
   return task.slot !== 0 && !isBoundToData(task.spec);
 }
 
-/** Why a task was displaced; empty if it was not. It names no service, which may be another team's. */
+/**
+ * Why a task was preempted; empty if it was not. The text names no service, because the preempting one may belong to
+ * another team.
+ */
 export function preemptionText({ preemption }: Task): string {
   return preemption
     ? `preempted by task ${preemption.taskId} with priority ${preemption.priority}`

@@ -1,4 +1,7 @@
-/** The state of a stack's releases. That of the latest follows from its services until it is final, and is stored then. */
+/**
+ * Computes the states of a stack's releases. The state of the latest release is derived from its services until it is
+ * final, and is then stored.
+ */
 import type { ReleaseState } from "../contract/api/stack-record-types.ts";
 import { imagesOf } from "./containers.ts";
 import { nameOf } from "./owner.ts";
@@ -19,7 +22,7 @@ import {
 
 const RELEASES_MAX = 10;
 const REASON_CHARS_MAX = 500;
-/** Crashes that come this soon after a release are put down to it. */
+/** Crashes within this time after a release are attributed to it. */
 const BLAMED_MS = 3_600_000;
 /** A service that has not crashed for this long has recovered. */
 const RECOVERED_MS = 300_000;
@@ -32,7 +35,10 @@ function servicesOf(view: ReleaseView, { id }: Stack): readonly Service[] {
   return [...view.service.by("stack", id)].filter((one) => !one.stepOf && !one.isOneOff);
 }
 
-/** What an end of the tasks of `service` cuts off of the release made at `sinceMs`. Undefined if nothing was wrong. */
+/**
+ * Whether stopping or removing `service` now would hide a failure or interrupt an update of the release made at
+ * `sinceMs`. Undefined if neither.
+ */
 function cutOffIn(
   view: ReleaseView,
   service: Service,
@@ -60,17 +66,20 @@ function judged(
     reason: reason.slice(0, REASON_CHARS_MAX),
   });
   const all = servicesOf(view, stack);
-  // A stopped service is judged when it is started. Until then, its stop must not turn a bad release into one that has served well.
+  // A stopped service is evaluated when it is started again. Until then, its stop must not make a failed release look
+  // successful.
   const cutOff = all.map((one) => (one.spec?.stopped ? cutOffIn(view, one, sinceMs) : undefined));
   const failing = all[cutOff.indexOf("failure")];
-  // Nobody has watched a release of 0.6.0, so the failure may have come long after it.
+  // A release without `files` was made by 0.6.0, which recorded no state. The failure may have come long after it, so
+  // it is not blamed.
   if (failing && release.files.length > 0)
     return is("failed", `${nameOf(failing)}: it was stopped after a failure`);
   const services = all.filter(({ spec }) => !spec?.stopped);
   if (services.length === 0) return is(all.length === 0 ? "unknown" : "stopped");
   const asked = (service: Service): "update" | "nothing" | undefined => {
     const changedMs = changedAt(service);
-    // A rollback that the release itself has asked for has not undone it, even if it was continued later.
+    // If the release is itself a stack rollback, the service's rollback is part of it and has not undone it, even if it
+    // was continued later.
     const isOwn = release.returnsTo > 0 && changedMs <= sinceMs;
     if (!isOwn && (service.updateStatus?.startedAtMs ?? 0) > sinceMs) return "update";
     return changedMs > (stack.releases.at(-2)?.timeMs ?? 0) ? undefined : "nothing";
@@ -83,16 +92,18 @@ function judged(
   const undone = open.find((one) => one.isUndone && one.state === "failed");
   const [failed] = open.filter(({ state }) => state !== "converging");
   if (isRolling || (!failed && services.some(isWaiting))) return is("rolling-out");
-  // Nobody has watched a release of 0.6.0. What has happened after its update, or after a later change, says nothing about it.
+  // A release without `files` was made by 0.6.0, which recorded no state. Failures after its completed update, or after
+  // a later change, say nothing about it.
   const isLater = (one: Service): boolean =>
     changedAt(one) > sinceMs || one.updateStatus?.state === UpdateStatusState.COMPLETED;
   if (failed && release.files.length === 0 && open.every(({ service }) => isLater(service)))
     return is("unknown");
   if (undone) {
-    // One without revisions has the time of its commit, which is a moment after that of its release.
+    // Whether the release left the service unchanged. A service without revisions has only its creation time, which is
+    // a moment after the time of the release that created it.
     const isOlder = (one: Service): boolean =>
       one.revisions.length === 0 ? changedAt(one) < sinceMs : asked(one) === "nothing";
-    // The earlier release serves only if no service has kept its part of this one.
+    // The release counts as rolled back only if every service that it changed was rolled back.
     const isWhole = all.every((one) => isOlder(one) || isRolledBack(one));
     return is(isWhole ? "rolled-back" : "failed", `${nameOf(undone.service)}: ${undone.reason}`);
   }
@@ -117,7 +128,10 @@ export function openRelease(
   };
 }
 
-/** `release`, the latest and done, or a failed one while a service that it has changed keeps crashing after its monitor period. */
+/**
+ * `release`, which is the latest and done. Reports it as failed while a service that it has changed keeps crashing
+ * after its monitor period.
+ */
 function withLateCrashes(
   view: ReleaseView,
   stack: Stack,
@@ -125,7 +139,7 @@ function withLateCrashes(
   nowMs: number,
 ): StackRelease {
   if (nowMs - release.timeMs > BLAMED_MS) return release;
-  // The record was last written when the release became done, or later. Earlier crashes belong to the start.
+  // Count only crashes since the stack's record was last written, which was when the release became done, or later.
   const doneMs = stack.meta?.updatedAtMs ?? 0;
   const crashing = servicesOf(view, stack).find((service) => {
     const changedMs = changedAt(service);
@@ -141,7 +155,7 @@ function withLateCrashes(
   return { ...release, state: "failed", reason: `${nameOf(crashing)}: it keeps failing` };
 }
 
-/** The record with a state for each release. Releases before 0.7.0 stored none. */
+/** The stack's record with a state for each release. Skep stored no states before 0.7.0. */
 export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number): Stack {
   const releases = stack.releases.map((release, at) => {
     const isLatest = at === stack.releases.length - 1;
@@ -152,7 +166,10 @@ export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number
   return { ...stack, releases };
 }
 
-/** The record with the state of its latest release stored, if one of `leaving` fails in it. Their failed tasks are about to be deleted. */
+/**
+ * The stack's record with the state of its latest release stored, if one of the `leaving` services has failed in it.
+ * Their failed tasks, from which the state is derived, are about to be deleted.
+ */
 export function withFailureKept(
   view: ReleaseView,
   stack: Stack,
@@ -177,8 +194,8 @@ interface NextRelease extends Pick<StackRelease, "timeMs" | "person"> {
 }
 
 /**
- * The releases of `stack`, and one more. The earlier ones keep the state that they have in `view`, which is from before the
- * change. A rollback undoes all that came after its target.
+ * The releases of `stack`, with `next` appended. Earlier releases get the state that they have in `view`, which is from
+ * before the change. A rollback marks all releases after its target as rolled back.
  */
 export function withRelease(
   view: ReleaseView,

@@ -17,7 +17,10 @@ export function replicasOf(service: Scaled): number {
   return spec?.mode === "replicated" ? spec.replicated.replicas : 0;
 }
 
-/** Whether a user has stopped the service, or scaled it to 0. It stays there, unlike one that its load has scaled to 0. */
+/**
+ * Whether a user has stopped the service, or scaled it to 0. Unlike a service that autoscaling has scaled to 0, it does
+ * not come back by itself.
+ */
 export function isStoppedOrAtZero(service: Scaled): boolean {
   if (service.spec?.stopped) return true;
   return service.spec?.mode === "replicated" && replicasOf(service) === 0 && !service.loadScale;

@@ -12,7 +12,7 @@ export const variableOf = (entry: string): string => entry.replace(/=.*/s, "");
 
 export const targetOf = (entry: string): string => entry.slice(variableOf(entry).length + 1);
 
-/** The variables of both. One of `own` replaces an inherited one of either kind. */
+/** Merges plain and secret variables. A variable in `own` replaces an inherited one of the same name, plain or secret. */
 export function mergeVariables(inherited: Variables, own: Variables): Variables {
   const replaced = new Set([...own.env, ...own.secretEnv].map(variableOf));
   const isKept = (entry: string): boolean => !replaced.has(variableOf(entry));

@@ -4,9 +4,9 @@ import { TaskState, type TaskStatus } from "../proto/generated.ts";
 type Status = Pick<TaskStatus, "state" | "message" | "err" | "container">;
 
 /**
- * Whether a running task's new status differs only in its sidecars. It then keeps its times: one that is not essential
- * may fail for ever, and each restart would begin the delays that count from the task's start again. The same holds
- * for its image volumes, which an upgraded node reports late, and for the files that it has written to.
+ * Whether a running task's new status differs only in its sidecars, image volumes or changed files. Such a status keeps
+ * the task's timestamps. Otherwise each restart of a non-essential sidecar, which may fail forever, would reset the
+ * delays that count from the task's start.
  */
 export function isOnlySidecarNews(before: Status | null, after: Status): boolean {
   const own = ({ state, message, err, container }: Status): object => ({

@@ -33,7 +33,8 @@ export function stackRefusal(
   const text = `stack ${stack} already exists, and belongs to ${owner} (${named.join(", ")}): choose another name, or ask`;
   if (first.kind === "service")
     return `${text} an admin to run: swarm invite NAME --project ${shellWord(stack)}`;
-  // An admin's stack rm would also remove what the team has in a stack with several owners.
+  // Never advise an admin to run `stack rm`: in a stack with several owners it would also remove the team's own
+  // objects.
   return first.owner
     ? `${text} that team, which has no service in it, to free the name: swarm stack rm ${shellWord(stack)}`
     : `${text} an admin to remove these, or to give them to a team with swarm team assign`;

@@ -6,7 +6,7 @@ type Report = Pick<ReportResponse, "applied" | "digests" | "isOutvoted">;
 
 /** How one manager's state relates to that of the others. */
 export type Agreement =
-  /** No other manager has a digest of a version that this one has. */
+  /** No other manager has a digest for a state version that this one has, so they cannot be compared. */
   | "unknown"
   | "same"
   /** A majority agrees on another state. */
@@ -33,7 +33,7 @@ export interface Answer {
 export function agreementAmong(answer: Answer, answers: readonly Answer[]): Agreement {
   const own = answer.told?.report;
   if (!own) return "unknown";
-  // The digests that showed it are dropped as the others go on.
+  // Trust the manager's own flag: the digests that showed the difference are dropped as the other managers advance.
   if (own.isOutvoted) return "outvoted";
   const voters = answers.filter(({ isLearner }) => !isLearner);
   const all = voters.flatMap(({ told }) => told?.report ?? []);

@@ -5,13 +5,16 @@ type Stop = Pick<ServiceSpec, "stopped" | "stopTimeoutNs">;
 
 const NOT_STOPPED: Stop = { stopped: false, stopTimeoutNs: null };
 
-/** `spec` with the stop of `source`. A stop is no part of a release, so it outlasts a change to another spec. */
+/**
+ * `spec` with the stopped state of `source`. That state is not part of a release, so it survives a rollback to another
+ * spec.
+ */
 export function withStopOf(spec: ServiceSpec, source: Stop | null): ServiceSpec {
   const { stopped, stopTimeoutNs } = source ?? NOT_STOPPED;
   return spec.stopped || stopped ? { ...spec, stopped, stopTimeoutNs } : spec;
 }
 
-/** `spec` as a previous spec or a revision. */
+/** `spec` without its stopped state, as it is stored in a previous spec or a revision. */
 export function withoutStop(spec: ServiceSpec): ServiceSpec {
   return withStopOf(spec, null);
 }

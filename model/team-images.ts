@@ -4,7 +4,7 @@ import type { Team } from "../proto/generated.ts";
 
 /** No registry has such a name (RFC 2606). */
 const DOMAIN = ".team.invalid/";
-/** As many digits as the tag of a copy has. */
+/** The length of a short image id, as it appears in the tag `skep-ID` of an image that was copied between nodes. */
 const ID_DIGITS = 12;
 
 export function shortImageId(id: string): string {

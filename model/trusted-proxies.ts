@@ -1,9 +1,12 @@
-/** The proxies in front of the swarm's own, whose word on a client's address and scheme counts. */
+/** The reverse proxies in front of the swarm's own, which are trusted to report a client's address and scheme. */
 import { subtractBlocks } from "../lib/subnet.ts";
 import type { Network } from "../proto/generated.ts";
 import { ingressOf } from "./overlay.ts";
 
-/** A spec's ranges are needed for each of its sites at every event, and 200 of them take milliseconds. */
+/**
+ * Caches the result for each list of ranges. It is needed for every site at every event, and 200 ranges take
+ * milliseconds.
+ */
 const subtracted = new WeakMap<
   readonly string[],
   { readonly holes: string; readonly rest: readonly string[] }
@@ -15,8 +18,9 @@ export function ingressSubnetsOf(networks: Iterable<Network>): readonly string[]
 }
 
 /**
- * `ranges` without the ingress network. A client that a node relays, such as one over IPv6 or a task of that node, arrives
- * from the node's address there. So a range such as 10.0.0.0/8 would otherwise let everybody forge.
+ * `ranges` without the subnets of the ingress network. A client that a node relays, such as one over IPv6 or a task of
+ * that node, arrives from the node's ingress address. A range such as 10.0.0.0/8 would otherwise let any client forge
+ * its address.
  */
 export function trustedAmong(
   ranges: readonly string[],

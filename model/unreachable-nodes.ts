@@ -40,7 +40,7 @@ export function unreachableNodes(nodes: Iterable<Node>): ReadonlyMap<string, rea
 
 function brokenPairs(nodes: Iterable<Node>): Map<string, BrokenPair> {
   const ready = new Map<string, Node>();
-  // A lost address explains the reports both about and from its node.
+  // Skip nodes that have lost their address, which explains the reports both about them and from them.
   for (const node of nodes)
     if (node.status?.state === NodeState.READY && !hasLostUnderlay(node)) ready.set(node.id, node);
   const pairs = new Map<string, BrokenPair>();

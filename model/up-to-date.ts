@@ -38,7 +38,7 @@ function compare(a: Wanted, b: Wanted): Difference {
   };
 }
 
-/** The spec without what can change while its tasks stay. */
+/** The task spec without its placement and registry credentials, which can change without replacing its tasks. */
 export function essence(spec: TaskSpec | null): TaskSpec | null {
   return spec && withRegistryAuth({ ...spec, placement: null }, "");
 }

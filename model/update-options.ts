@@ -86,7 +86,8 @@ export function updateOptions(service: Service): UpdateOptions {
   const isDefault = setMs === undefined || setMs === DEFAULTS.updateMonitorMs;
   const checksMs = isDefault && !isRollback(service) ? checksFailWithinMs(service.spec?.task) : 0;
   const monitorMs = (setMs ?? DEFAULTS.updateMonitorMs) + checksMs;
-  // A rollback returns to what has worked, and "all at once" is for releases that cannot run side by side.
+  // The first task is not monitored alone in a rollback, which returns to a spec that worked, or with parallelism 0,
+  // which is for releases that cannot run side by side.
   const watchesFirst = !isRollback(service) && parallelism !== 0;
   // The first tasks of a stepwise release are monitored until it ends, which is the purpose of the steps.
   const isInSteps = (releaseOf(service)?.release.steps.length ?? 0) > 0;

@@ -2,7 +2,10 @@ import { TaskState, type Task } from "../proto/generated.ts";
 import { isBlocked, waitsForDependency } from "./replacement-phase.ts";
 import { stateOf } from "./task-state.ts";
 
-/** In place of a refusing filter: a node will have room when the tasks that are stopping there have ended. */
+/**
+ * The wait reason of a task that has preempted others, and gets their room when they have stopped. Stored in place of
+ * the name of a refusing filter.
+ */
 export const PREEMPTION = "preemption";
 
 /** Why a task may wait, besides the filters of the scheduler. */

@@ -16,7 +16,10 @@ import type { DispatcherTimes } from "./options.ts";
  */
 const ARRIVAL_GAP_MS = 2_000;
 
-/** A crowd is at least this many absent nodes that are not DOWN. Fewer cannot delay each other's handshakes for long. */
+/**
+ * A crowd is at least this many absent nodes that are not DOWN, and so may all be reconnecting. Fewer cannot delay each
+ * other's handshakes for long.
+ */
 const CROWD_NODES_MIN = 32;
 
 /** Extra heartbeat periods for finding a new leader, before a node's grace periods run; as in Docker. */
@@ -74,16 +77,22 @@ export interface Beginning {
   readonly isSilent: boolean;
   /** More time for a new connection, while many other nodes may need one too. */
   readonly connectMs: number;
-  /** See `Absence.may_be_booting`. It is stored at once, so that it outlasts this leader. */
+  /**
+   * Whether the node may be booting after a power cut of the whole swarm, so that tasks with data wait longer. It is
+   * stored at once, so that the next leader knows it too.
+   */
   readonly mayBeBooting: boolean;
-  /** Whether the leader has just been stalled for long, so that the node may have given it up. @default false */
+  /**
+   * Whether the leader's event loop was just stalled for long, so that the node may be looking for another leader.
+   * @default false
+   */
   readonly followsStall?: boolean;
 }
 
 /** What the decisions depend on, besides time. */
 export interface Circumstances {
   readonly graces: Graces;
-  /** The absences after which some task may be replaced, milliseconds. */
+  /** The lengths of absence at which some task of the node may be replaced (its grace periods), milliseconds. */
   readonly deadlines: (nodeId: string) => readonly number[];
   /** How many nodes have been up and are not down. */
   readonly nodes: number;
@@ -124,7 +133,10 @@ export class Absences {
   readonly #rateLimit = new EvictionRateLimit();
   #now: Readings = { awakeMs: 0, openMs: 0, calmMs: 0 };
   #arrivedAtMs = -Infinity;
-  /** Whether a crowd was still away when the last node registered. The clocks stand still while no node is away. */
+  /**
+   * Whether a crowd was still absent when the last node registered. Needed because the clocks stand still while no node
+   * is absent, so `#arrivedAtMs` may look recent long afterwards.
+   */
   #hasCrowdBehind = false;
   /** Nodes that have reconnected in the current crowd. Each counts once, so a flapping node cannot pause the clocks forever. */
   readonly #reconnected = new Set<string>();
@@ -159,9 +171,10 @@ export class Absences {
   begin(nodeId: string, beginning: Beginning): void {
     const { cause, status, isSilent, connectMs, mayBeBooting, followsStall } = beginning;
     const { awakeMs, openMs, calmMs } = this.#now;
-    // Behind a crowd, the node's next attempts may time out.
+    // While a crowd is reconnecting, the node's next attempts may time out, so it gets more time.
     const mayWait = cause === "connection" && this.#isArriving && this.#hasCrowdBehind;
-    // Such a node is looking for a leader, together with all others, as after a failover.
+    // After a stall, the node is looking for a leader together with all others, so it gets as much time as after a
+    // failover.
     const searchMs =
       cause === "connection" && followsStall ? this.#times.newLeaderGraceMs + connectMs : 0;
     const began = {
@@ -190,11 +203,14 @@ export class Absences {
   /** The node has just answered another manager. */
   heard(nodeId: string): void {
     const entry = this.#entries.get(nodeId);
-    // An agent that misses its heartbeats hangs, although its connections may answer.
+    // Ignore this for an agent that missed its heartbeats: it hangs, although its connections may answer.
     if (entry && entry.cause !== "heartbeat") entry.heardAtMs = this.#now.awakeMs;
   }
 
-  /** The nodes to ask the other managers about. Those that are DOWN or held, and have not answered, only with `isFull`. */
+  /**
+   * The nodes to ask the other managers about: those that will soon be DOWN, or have answered before. Nodes that are
+   * DOWN or delayed by the eviction rate limit, and have not answered, are included only with `isFull`.
+   */
   suspects(isFull: boolean, { graces, isUnreachable }: Circumstances): readonly string[] {
     const suspects = [...this.#entries].filter(([nodeId, entry]) => {
       const { cause, decision } = entry;
@@ -206,7 +222,7 @@ export class Absences {
     return suspects.map(([nodeId]) => nodeId);
   }
 
-  /** Lifts the eviction rate limit for the nodes that are silent now. Returns the ids of those that it held. */
+  /** Lifts the eviction rate limit for the nodes that are silent now. Returns the ids of those that it was delaying. */
   liftRateLimit(): readonly string[] {
     const held = [...this.#entries].filter(([, { decision }]) => decision?.absence?.held);
     if (held.length === 0) return [];
@@ -275,12 +291,12 @@ export class Absences {
       admission: firstRegistrationMs,
       restart: restartMs,
       shutdown: brokenStreamGraceMs,
-      // It tries again every few seconds, until swarmd is restarted for its upgrade.
+      // A refused node retries every few seconds, until its swarmd is restarted for the upgrade.
       refused: HEARD_MS + restartMs,
     }[cause];
   }
 
-  /** The decision on a node that is not DOWN yet; undefined if its status stays. */
+  /** The new status of a node that is not DOWN yet; undefined if its status stays. */
   #early(
     nodeId: string,
     entry: Entry,
@@ -291,14 +307,16 @@ export class Absences {
     const { cause, decision } = entry;
     const awakeMs = this.#now.awakeMs - entry.began.awakeMs;
     const isHeard = this.#isHeard(entry);
-    // Often it is the previous leader. Raft has a thread of its own, so load does not mislead it.
+    // A manager that Raft cannot reach, often the previous leader, is marked down sooner. Raft has its own thread, so
+    // load on this one cannot cause a false alarm.
     const isGone = cause === "new-leader" && !isHeard && facts.isUnreachable(nodeId);
     if (isGone && awakeMs >= brokenStreamGraceMs)
       return this.#down(entry, DOWN_MESSAGES.connection, 0, facts);
     const awayMs = this.#awayMs(entry);
     const downAfterMs = this.#downAfterMs(cause, facts.graces);
     if (awayMs >= downAfterMs) {
-      // It runs, and so do its tasks.
+      // A node that answers another manager is running, and so are its tasks. It gets the longer grace period of a
+      // restart.
       const dueMs = isHeard ? Math.max(downAfterMs, facts.graces.restartMs) : downAfterMs;
       if (awayMs < dueMs) return CUT_OFF;
       // The eviction rate limit is asked last, because each node that it allows uses up a part of its allowance.
@@ -318,13 +336,16 @@ export class Absences {
     return { state: NodeState.DOWN, message, absence };
   }
 
-  /** The decision on a node that is DOWN, if it has passed its next deadline, or has begun or ceased to answer others. */
+  /**
+   * The new status of a node that is DOWN, if it has passed its next deadline, or has begun or ceased to answer other
+   * managers.
+   */
   #counted(nodeId: string, entry: Entry, facts: Circumstances): StatusDecision | undefined {
     const countedMs = this.#countOf(entry, facts.graces);
     if (!entry.decision) return undefined;
     const { state, message, absence } = entry.decision;
     const isHeard = this.#isHeard(entry);
-    // Without an absence, the node has left or was evicted.
+    // Skip nodes without an absence record, which have left or were evicted.
     if (absence && isHeard !== (message === CUT_OFF_MESSAGE))
       return { state, absence, message: isHeard ? CUT_OFF_MESSAGE : DOWN_MESSAGES.connection };
     if (countedMs < this.#nextMs(nodeId, entry, facts)) return undefined;
@@ -332,7 +353,7 @@ export class Absences {
   }
 
   #countOf(entry: Entry, graces: Graces): number {
-    // The previous leader has declared it down.
+    // Without a count, the previous leader declared the node down. Continue from the stored value.
     entry.count ??= {
       baseMs: entry.decision?.absence?.countedMs ?? 0,
       fromMs: extraMs(entry, graces),

@@ -13,9 +13,9 @@ export function connectAllMs(nodes: number): number {
 }
 
 /**
- * Admits one registration for each round of the event loop, so that the nodes that are in get their heartbeats
- * answered in between. The rate thus follows from what the leader can handle. The queue has at most one entry for each
- * open call. Planning loops take their turns from the same queue, so they slow down while it is long.
+ * Admits one registration for each round of the event loop, so that registered nodes get their heartbeats answered in
+ * between. The rate thus follows from what the leader can handle. The queue has at most one entry for each open call.
+ * Planning loops yield through the same queue (`clock.turn`), so they slow down while it is long.
  */
 export class Admission {
   readonly #clock: Clock;

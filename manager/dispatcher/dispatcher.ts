@@ -182,8 +182,9 @@ export class Dispatcher implements DispatcherApi {
     const { view } = this.#modules.store;
     const reports = [];
     for (const { taskId, status } of request.updates) {
-      // After the state has gone back in time, a node can have a task that is not yet assigned, or is assigned elsewhere.
-      // Refusing the call would end each of its sessions before it learns that the task is not its own.
+      // Ignore reports on tasks that are not assigned to this node. After the swarm's state was restored to an earlier
+      // one, a node can have such tasks. Refusing the call would end each of its sessions before it learns that they
+      // are not its own.
       if (view.task.get(taskId)?.nodeId !== nodeId || !status) continue;
       if (!isReportable(status.state))
         throw invalid(`task state ${status.state} cannot be reported`);
@@ -237,7 +238,8 @@ export class Dispatcher implements DispatcherApi {
     if (request.sessionId === "") {
       await this.#admission.enter();
       call.signal.throwIfAborted();
-      // After a reboot or an address change, the old session expires. If it stays alive, the caller is a clone.
+      // The node already has a session. After a reboot or an address change, that session expires. If it stays alive,
+      // the caller is a clone: another machine with a copy of the node's state.
       while (this.#isContested(request, nodeId))
         if (await this.#sessions.provesAlive(nodeId, call.signal)) throw this.#refusal(call);
     }
@@ -352,7 +354,7 @@ export class Dispatcher implements DispatcherApi {
     const [cluster] = this.#modules.store.view.cluster.all();
     const setMs = gracesOf(cluster).heartbeatMs;
     const slowMs = heartbeatPeriodMs(setMs, this.#modules.store.view.node.size);
-    // The load of services travels with the heartbeats.
+    // Heartbeats carry the load measurements for autoscaling, so they are not slowed down while any are needed.
     const periodMs = this.#modules.meter?.isMeasuring
       ? setMs
       : heartbeatDelayMs(setMs, slowMs, this.#modules.clock.monotonic());
@@ -363,7 +365,10 @@ export class Dispatcher implements DispatcherApi {
     return turns.take(this.#modules.store.view.node.size);
   }
 
-  /** Lets changes collect for `ms`, until a lull, or until one is urgent. `wakeup` rings when `signal` aborts. */
+  /**
+   * Waits `ms` so that changes are batched, or less if changes stop (a lull) or one is urgent. The caller sets `wakeup`
+   * when `signal` aborts.
+   */
   async #collect(wakeup: GroupWakeup, ms: number, signal: AbortSignal): Promise<void> {
     const turn = { isDue: false };
     const { clock, store } = this.#modules;
@@ -375,7 +380,7 @@ export class Dispatcher implements DispatcherApi {
     if (endsAtLull(store.view.node.size, store.view.task.size)) cancels.push(this.#lull.watch(end));
     while (!turn.isDue && !wakeup.isUrgent && !signal.aborted) await wakeup.wait();
     for (const cancel of cancels) cancel();
-    // A lull ends the wait of all nodes at once.
+    // A lull ends the wait of all nodes at once, so yield to the event loop between them.
     if (turn.isDue) await clock.turn();
   }
 

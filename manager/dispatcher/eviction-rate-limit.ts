@@ -18,7 +18,7 @@ export interface Census {
  * and replacing all their tasks would overload the other nodes. Pure; times are milliseconds.
  */
 export class EvictionRateLimit {
-  /** Undefined while it is released. */
+  /** Undefined while the limit is not in force. */
   #engaged: { manyAtMs: number; opensAtMs: number } | undefined;
 
   get isEngaged(): boolean {

@@ -1,4 +1,7 @@
-/** Which files a task's image must not hide. The leader tells the node, which cannot know what a user has left behind on purpose. */
+/**
+ * Tells a node which of a replica's files its next task must still see. A new image may declare other volumes, and so
+ * hide or drop them. The leader decides, because only it knows which files a user has given up on purpose.
+ */
 import { containersOf, imagesOf } from "../../model/containers.ts";
 import { lastStarted } from "../../model/data/image-data.ts";
 import {
@@ -31,8 +34,9 @@ function mountsOf({ spec }: Task): readonly Mount[] {
 }
 
 /**
- * The targets of the named volumes that the task's replica has run on, also in a service that was removed since. A claim is not
- * enough: after `swarm run`, the engine has filled the volume from the image, also below the image's own volumes.
+ * The mount targets of the named volumes on which the task's replica has started before, also in a service that was
+ * removed since. A mere claim on a volume does not count: after `swarm run`, the volume has only the files that the
+ * engine copied from the image.
  */
 function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
   const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
@@ -63,13 +67,12 @@ function commonTargets(task: Task, last: Task): readonly string[] {
 }
 
 /**
- * The volumes that the task's replica has had from its images, and the mounts that it has written to. Only the node sees what the
- * next image declares, so it refuses a task that would start without their files. Empty volumes are included, because the
- * predecessor may fill them when it stops.
- *
- * A user has said that the replica may go on without a volume by opting out, or by a rollback. Removing a mount without a source
- * does not say so, because that also happens when a deployment replaces a spec that was changed by hand.
- * Once a task has run without it, it is no longer needed. If no task of the slot has run, every volume on the node counts.
+ * The image volumes that the task's replica has had, and the mounts that it has written to. Only the node sees which
+ * volumes the next image declares, so the node refuses a task that would start without these files. Empty volumes are
+ * included, because the predecessor may fill them when it stops. A user gives up a volume by the opt-out label or by a
+ * rollback. Removing a mount without a source does not give it up, because that also happens when a deployment replaces
+ * a spec that was changed by hand. Once a task has run without a volume, the volume is no longer needed. If no task of
+ * the slot has run, all of the replica's image volumes on the node count.
  * @param tasks those of the slot
  */
 export function neededFiles(task: Task, tasks: readonly Task[], context: Context): Needs {
@@ -80,12 +83,13 @@ export function neededFiles(task: Task, tasks: readonly Task[], context: Context
     .map(({ name }) => name);
   // A task whose container has never run has reported no volumes.
   const last = lastStarted(tasks.filter(({ status }) => status?.container));
-  // This holds in a rollback too, since the earlier spec may never have run either.
+  // No task has run, so all recorded volumes count. That includes a rollback, since the earlier spec may never have run
+  // either.
   if (!last)
     return {
       neededImageVolumes: recorded,
       writtenMountTargets: claimedTargets(task, context),
-      // The node may have started a predecessor while it was cut off.
+      // The node may have started a predecessor while it was cut off, whose volumes are not recorded yet.
       needsAllImageVolumes: tasks.some(
         (one) => one.id !== task.id && one.nodeId === task.nodeId && !hasEnded(one),
       ),
@@ -93,10 +97,11 @@ export function neededFiles(task: Task, tasks: readonly Task[], context: Context
   const state = service.updateStatus?.state;
   const isRollback =
     state === UpdateStatusState.ROLLBACK_STARTED || state === UpdateStatusState.ROLLBACK_PAUSED;
-  // `service rollback --to` can also name the revision of an update that was rejected.
+  // A rollback needs no check only if its images have run in this slot. `service rollback --to` can also name a
+  // revision whose tasks were rejected.
   if (isRollback && tasks.some((one) => hasStarted(one) && haveSameImages(one, task)))
     return NOTHING;
-  // The status of a task is ahead of the records.
+  // Include the volumes that the last task reports, which may be newer than the records.
   const names = [...new Set([...imageVolumesOf(last), ...recorded])];
   return {
     neededImageVolumes: names.filter((name) => mayMountImageVolume(last, name)),

@@ -91,7 +91,10 @@ function shows(status: NodeStatus | null, { state, message, absence }: StatusDec
   return isDeepStrictEqual(status.absence ?? null, absence);
 }
 
-/** A swarmd that starts while its engine is down cannot describe it. Without its labels, running tasks would be rejected. */
+/**
+ * Keeps the stored engine labels and resources if swarmd started while its engine was down, and so cannot describe it.
+ * Without them, running tasks would be rejected for their constraints.
+ */
 function withKnownEngine(now: NodeDescription, before: NodeDescription | null): NodeDescription {
   if (!before?.engine || !now.conditions.some(isAboutRuntime)) return now;
   const labels = { ...before.engine.labels, ...now.engine?.labels };
@@ -129,7 +132,7 @@ export class NodeHealth implements Controller {
   readonly #modules: DispatcherModules;
   readonly #presence: Presence;
   readonly #absences: Absences;
-  /** Not written yet. */
+  /** The new status of each node that has yet to be written to the store. */
   readonly #decisions = new Map<string, StatusDecision>();
   /** The latest write, in progress or finished. */
   #writing: Writing | undefined;
@@ -155,7 +158,7 @@ export class NodeHealth implements Controller {
     this.#wake = wake;
     this.#ownGraces = undefined;
     this.#nodesUp = [...view.node.all()].filter(isUp).length;
-    // After a failure this controller restarts with what it knew.
+    // Skip nodes that are already tracked: after a failure, this controller restarts with its earlier state.
     for (const { id } of view.node.all())
       if (!this.#presence.isConnected(id) && !this.#absences.has(id)) this.#begin(id, "new-leader");
   }
@@ -221,7 +224,7 @@ export class NodeHealth implements Controller {
     const { nodeId, addr } = call.caller;
     const isOver = await this.#modules.store.update((tx) => {
       const node = tx.view.node.resolve(nodeId);
-      // A clone has another address.
+      // Compare the address, so that a clone of the node cannot report for it.
       const isAway = !this.#presence.isConnected(nodeId) && node.status?.addr === addr;
       if (!isAway || isLost(node) || node.description?.departure !== Departure.RESTART)
         return false;
@@ -246,7 +249,7 @@ export class NodeHealth implements Controller {
     this.#keepTicking();
   }
 
-  /** Lifts the eviction rate limit, so that the held nodes are marked down. Returns their ids. */
+  /** Lifts the eviction rate limit, so that the nodes that it delays are marked down. Returns their ids. */
   liftRateLimit(): readonly string[] {
     return this.#absences.liftRateLimit();
   }
@@ -300,7 +303,10 @@ export class NodeHealth implements Controller {
     });
   }
 
-  /** Notes that the node has no session. If it has announced that, the announcement is the cause. */
+  /**
+   * Starts the absence of a node without a session. If the node has announced a restart or a shutdown, that is the
+   * cause, instead of `found`.
+   */
   #begin(nodeId: string, found: Cause): void {
     const { view } = this.#modules.store;
     const node = view.node.get(nodeId);

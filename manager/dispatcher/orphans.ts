@@ -103,7 +103,8 @@ export class Orphans implements Controller {
         for (const task of tx.view.task.by("node", nodeId)) {
           const state = stateOf(task);
           if (state < TaskState.ASSIGNED || state > TaskState.RUNNING || !task.status) continue;
-          // Its successor waits until a user says that the machine is off, however long that takes.
+          // Do not orphan a task that may still write to shared storage: its successor waits until a user confirms that
+          // the machine is off, however long that takes.
           const service = tx.view.service.get(task.serviceId);
           if (service && isSilentWriter(ruleContextOf(service, tx.view), task)) continue;
           const message = "orphaned: the node has been down for too long";

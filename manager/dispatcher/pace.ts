@@ -3,22 +3,28 @@ import type { Cancel, Clock } from "../../lib/clock.ts";
 import { isUpdating, updateOptions } from "../../model/update-options.ts";
 import type { Service } from "../../proto/generated.ts";
 
-/** Heartbeats are spread to 50 a second, as far as the longest period allows. */
+/** Heartbeats are spread out to 50 a second across all nodes, unless that exceeds the longest period. */
 const HEARTBEAT_MS_PER_NODE = 20;
 const HEARTBEAT_PERIOD_MAX_MS = 60_000;
-/** They arrive in groups at this interval, because waking up costs an idle leader more than a message. */
+/** Heartbeats arrive in groups at this interval, because waking up costs an idle leader more than a message does. */
 const HEARTBEAT_GROUP_MS = 500;
 
-/** Messages of one kind are spread to 250 a second after a burst of as many, as far as the longest wait allows. */
+/** After a burst of 250, messages of one kind are spread out to 250 a second, unless that exceeds the longest wait. */
 const MESSAGE_INTERVAL_MS = 4;
 const BURST_MS = 1_000;
-/** One round of 5,000 nodes. A shorter limit would give them more turns, and the leader more messages for each task. */
+/**
+ * The longest wait for a turn to send: one round of 5,000 nodes. A shorter limit would give each node more turns, and
+ * the leader more messages per task.
+ */
 const WAIT_MAX_MS = 20_000;
 const LULL_MS = 200;
 const LULL_TASKS_MAX = 20_000;
 const LULL_NODES_MAX = 2_000;
 
-/** Whether a lull ends the wait for a turn. In larger swarms, all nodes must not start and report their tasks at once. */
+/**
+ * Whether a pause in the changes (a lull) ends the nodes' waits for their turns. Not in large swarms, where all nodes
+ * would start and report their tasks at once.
+ */
 export function endsAtLull(nodes: number, tasks: number): boolean {
   return nodes <= LULL_NODES_MAX && tasks <= LULL_TASKS_MAX;
 }

@@ -54,7 +54,7 @@ export class MapReader {
     for (const mapLog of mapLogs) before.delete(mapLog);
     for (const { tracker } of before.keys()) tracker.leave(this.#nodeId);
     this.#hasDropped ||= before.size > 0;
-    // A tracker that had dropped the node no longer knows what it has applied.
+    // Report the node's revisions again: a tracker that had dropped the node no longer knows them.
     if (!this.isWaiting) this.#report();
   }
 

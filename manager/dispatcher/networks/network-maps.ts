@@ -76,7 +76,7 @@ export class NetworkMaps implements NetworkMapsApi {
       }
     } catch (error) {
       if (signal.aborted) return;
-      // This loop is restarted with new map logs. The nodes open new streams, which read those.
+      // This loop is restarted with new maps. End the streams, so that the nodes open new ones that read those maps.
       for (const stream of this.#streams.values()) stream.end();
       throw error;
     } finally {
@@ -170,7 +170,7 @@ export class NetworkMaps implements NetworkMapsApi {
     if (gatherMs > 0) await sleep(clock, gatherMs, signal);
   }
 
-  /** A tracker stands for all nodes that follow its map. */
+  /** Adds the streams to wake. A changed map adds its tracker, which lists the streams of all nodes that follow the map. */
   #addConcerned(
     concerned: Set<MapStream | RevisionTracker>,
     { changed, nodes, isForAll }: News,

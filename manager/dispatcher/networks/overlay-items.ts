@@ -114,7 +114,7 @@ export function itemOf(
       const service = view.service.get(id);
       const own = service ? serviceOn(network, service, view) : null;
       const handover = view.handover.get(id);
-      const found = handover ? giverOn(network, handover, own) : own;
+      const found = handover ? handoverSourceOn(network, handover, own) : own;
       return found ? { item: kind, service: found } : null;
     }
   }
@@ -195,7 +195,10 @@ function isReached(
   return !isLost(node);
 }
 
-/** On the proxy's network, services have only their ids as names. Other names would lead their peers to an address that is closed to them. */
+/**
+ * Whether `network` is the proxy's, which the task joins only for its sites. There, services have only their ids as
+ * names: other names would lead their peers to an address that is closed to them.
+ */
 function isForSites(task: TaskSpec | null | undefined, network: OverlayNetwork): boolean {
   return task?.networks.some(({ target, forSites }) => forSites && target === network.id) ?? false;
 }
@@ -252,7 +255,10 @@ export function isBesideMesh(task: Task): boolean {
   );
 }
 
-/** The ports of the service that every node answers. Those that still lead to their giver are left out. */
+/**
+ * The ports of the service that every node answers. Ports that a handover still routes to their former service are left
+ * out.
+ */
 function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortConfig[] {
   const ports = ingressPorts(endpoint?.ports);
   if (ports.length === 0) return NO_PORTS;
@@ -262,8 +268,11 @@ function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortCon
   return ports.filter((port) => !passing.has(portKey(port)));
 }
 
-/** A giver's item `own`, with the address and the ports that still lead to it. Nodes see an ordinary service. */
-function giverOn(
+/**
+ * The item of a handover's source service: `own`, plus the virtual address and the ports that still lead to it. Nodes
+ * see an ordinary service.
+ */
+function handoverSourceOn(
   network: OverlayNetwork,
   handover: Handover,
   own: OverlayService | null,
@@ -277,7 +286,10 @@ function giverOn(
   return { ...item, name: serviceId, virtualIp: hostOf(addr), virtualIpv6: hostOf(ipv6) };
 }
 
-/** Names resolve to the fixed addresses. The assigned ones go on answering: a client may have looked them up before. */
+/**
+ * A service's name resolves to its fixed addresses, if it has any. The automatically assigned ones keep answering,
+ * because a client may have looked them up before.
+ */
 function virtualAddresses(
   given: VirtualIp | undefined,
 ): Pick<OverlayService, "virtualIp" | "virtualIpv6" | "otherVirtualIps"> {

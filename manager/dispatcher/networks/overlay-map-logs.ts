@@ -53,15 +53,15 @@ export class OverlayMapLogs {
   readonly #mapLogs = new Map<string, OverlayMapLog>();
   /** Services with ports in ingress mode, which every node answers. */
   readonly #published = new Set<string>();
-  /** Givers with ports that still lead to them. */
-  readonly #giving = new Set<string>();
+  /** The source services of handovers whose ports still lead to them. */
+  readonly #handoverSources = new Set<string>();
   readonly #networks = new Set<string>();
   readonly #nodes = new Set<string>();
   /** Nodes whose state changed, which affects all of their tasks. */
-  readonly #turned = new Set<string>();
+  readonly #changedNodes = new Set<string>();
   /** Nodes whose tasks get traffic only while no others can serve. */
   readonly #suspectNodes = new Set<string>();
-  /** Services whose need for those tasks may have changed. */
+  /** Services to check for whether their tasks on suspect nodes, or their starting tasks, should get traffic. */
   readonly #servicesToRecheck = new Set<string>();
   /** Numbers the messages to the nodes. Several nodes may be sent the same message. */
   readonly nextNumber: () => number = () => ++this.#messages;
@@ -72,14 +72,15 @@ export class OverlayMapLogs {
   constructor(view: StoreView) {
     for (const service of view.service.all())
       if (isPublished(service)) this.#published.add(service.id);
-    for (const one of view.handover.all()) if (openPorts(one).length > 0) this.#giving.add(one.id);
+    for (const one of view.handover.all())
+      if (openPorts(one).length > 0) this.#handoverSources.add(one.id);
     for (const node of view.node.all()) if (isSuspect(node)) this.#suspectNodes.add(node.id);
     this.#findIngress(view);
   }
 
   /** Whether there are changes to process or to send. */
   get isMarked(): boolean {
-    if (this.#isForAll || this.#nodes.size + this.#networks.size + this.#turned.size > 0)
+    if (this.#isForAll || this.#nodes.size + this.#networks.size + this.#changedNodes.size > 0)
       return true;
     for (const mapLog of this.#mapLogs.values()) if (mapLog.isMarked) return true;
     return false;
@@ -114,7 +115,7 @@ export class OverlayMapLogs {
   catchUp(view: StoreView, max: number): News {
     const changed: OverlayMapLog[] = [];
     if (this.#networks.size > 0) this.#renew(view);
-    this.#markTurned(view);
+    this.#markChangedNodes(view);
     let left = max;
     for (const mapLog of this.#mapLogs.values()) {
       if (!mapLog.isMarked) continue;
@@ -135,7 +136,7 @@ export class OverlayMapLogs {
    */
   usedBy(node: Node): readonly string[] {
     const ids = node.attachments.map(({ networkId }) => networkId);
-    const isExtra = this.#published.size + this.#giving.size > 0 && this.#ingressId !== "";
+    const isExtra = this.#published.size + this.#handoverSources.size > 0 && this.#ingressId !== "";
     return isExtra && !ids.includes(this.#ingressId) ? [...ids, this.#ingressId] : ids;
   }
 
@@ -162,14 +163,17 @@ export class OverlayMapLogs {
     return mapLog;
   }
 
-  /** Marks the tasks of nodes whose state has changed, and those that may stand in for them: on suspect nodes, or starting. */
-  #markTurned(view: StoreView): void {
-    for (const id of this.#turned)
+  /**
+   * Marks the tasks of nodes whose state has changed. Also marks the fallback tasks of their services, which get
+   * traffic only while no other task serves: those on suspect nodes, and those that are starting.
+   */
+  #markChangedNodes(view: StoreView): void {
+    for (const id of this.#changedNodes)
       for (const task of view.task.by("node", id)) {
         this.#markOn(task.networks, "task", task.id);
         if (task.networks.length > 0) this.#servicesToRecheck.add(task.serviceId);
       }
-    this.#turned.clear();
+    this.#changedNodes.clear();
     for (const id of this.#servicesToRecheck) {
       const isCompose = labelOf(view.service.get(id)?.spec, COMPOSE_LABEL) === "true";
       for (const task of isCompose || this.#suspectNodes.size > 0
@@ -205,7 +209,8 @@ export class OverlayMapLogs {
       for (const each of [attachments, old?.attachments ?? []]) this.#markOn(each, "node", id);
       this.#mapLogs.get(this.#ingressId)?.mark("node", id);
     }
-    // A node that is not ready leaves the trackers below. If it has a stream all the same, it subscribes again.
+    // A node that is not ready is removed from the revision trackers below. If it still has a stream, marking it here
+    // makes it subscribe again.
     if (!isSame || !canFollow(object)) this.#nodes.add(id);
     const kept = change !== ChangeKind.REMOVE && canFollow(object) ? this.usedBy(object) : [];
     for (const { networkId } of [...attachments, ...(old?.attachments ?? [])])
@@ -213,11 +218,11 @@ export class OverlayMapLogs {
     if (kept.length === 0) this.#mapLogs.get(this.#ingressId)?.tracker.leave(id);
     const wasSuspect = this.#suspectNodes.delete(id);
     if (change !== ChangeKind.REMOVE && isSuspect(object)) this.#suspectNodes.add(id);
-    const isTurned =
+    const hasChangedState =
       change !== ChangeKind.UPDATE ||
       old?.status?.state !== object.status?.state ||
       wasSuspect !== this.#suspectNodes.has(id);
-    if (isTurned || old?.attachments !== attachments) this.#turned.add(id);
+    if (hasChangedState || old?.attachments !== attachments) this.#changedNodes.add(id);
   }
 
   #markService({ change, object, old }: Event<"service">): void {
@@ -233,15 +238,15 @@ export class OverlayMapLogs {
     if (wasInUse !== this.#published.size > 0) this.#isForAll = true;
   }
 
-  /** The giver and the receivers are marked together, so that a port moves in one update. */
+  /** Marks the source service and all possible targets together, so that a port moves in one update. */
   #markHandover({ change, object, old }: Event<"handover">): void {
     const { id } = object;
     const ingress = this.#mapLogs.get(this.#ingressId);
     for (const one of [object, old])
       this.#mapLogs.get(one?.virtualIp?.networkId ?? "")?.mark("service", id);
-    const wasGiving = this.#giving.delete(id);
-    if (change !== ChangeKind.REMOVE && openPorts(object).length > 0) this.#giving.add(id);
-    if (!wasGiving && !this.#giving.has(id)) return;
+    const wasSource = this.#handoverSources.delete(id);
+    if (change !== ChangeKind.REMOVE && openPorts(object).length > 0) this.#handoverSources.add(id);
+    if (!wasSource && !this.#handoverSources.has(id)) return;
     for (const serviceId of [id, ...this.#published]) ingress?.mark("service", serviceId);
     if (this.#published.size === 0) this.#isForAll = true;
   }
