@@ -6,11 +6,11 @@ import { isAddressIn } from "../lib/subnet.ts";
 import {
   ALL_PORTS,
   drops,
-  findDoubts,
+  findPossiblyClosed,
   IPV6_PREFIX,
   rulesFor,
   type FirewallRule,
-} from "./firewall-doubts.ts";
+} from "./possibly-closed-ports.ts";
 
 export interface HostFirewall {
   /** `ufw`, `firewalld`, `iptables` or `nftables`; empty if no rule closes a port. */
@@ -42,7 +42,7 @@ interface Closing extends Omit<HostFirewall, "doubts"> {
 export function parseFirewall(listing: string): HostFirewall {
   const found = [ofIptables(listing), ...listing.split(/^(?=table )/m).map(ofNftTable)];
   const closing = found.filter(({ rules }) => rules.some(({ allows }) => !allows));
-  const { name: doubting, doubts } = findDoubts(listing);
+  const { name: doubting, doubts } = findPossiblyClosed(listing);
   // iptables may keep its rules in nftables, where they are harder to read.
   const {
     name = doubting,

@@ -1,4 +1,7 @@
-/** A node that is down is one finding. What follows from it for the swarm as a whole becomes a part of that; causes.ts has what follows for services. */
+/**
+ * Reports a node that is down as one finding. Its consequences for the swarm as a whole are folded into that finding
+ * here; causes.ts handles those for services.
+ */
 import { effectsOf } from "../../contract/views/findings.ts";
 import { isWanted } from "../../contract/views/swarm.ts";
 import type { Finding, Manager } from "../../contract/api/skep-types.ts";
@@ -20,8 +23,9 @@ function areOthersWell(managers: readonly Manager[], away: ReadonlySet<string>):
 }
 
 /**
- * The nodes that are away and explain a site's silent addresses; none unless they explain all. DNS often has a node's public
- * address, which the swarm does not know. So each node that is not in DNS by its own address may explain one that is no node's.
+ * The absent nodes that explain why addresses in a site's DNS records do not answer; none unless they explain all of
+ * them. DNS often has a node's public address, which the swarm does not know. So each absent node whose own address is
+ * not among them may explain one unknown address.
  */
 function explaining({ Problem }: Site, nodes: readonly Node[], away: readonly Node[]): Node[] {
   const silent = Problem?.SilentAddresses ?? [];

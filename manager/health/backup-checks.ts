@@ -30,14 +30,17 @@ import { isStopped } from "../../contract/views/stopped.ts";
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
 
 const LIST = "swarm backup ls";
-/** A schedule that a user has set may pause for longer, and take more of the disk. */
+/**
+ * The advice for a backup that exceeds the limits of the default schedule. A schedule that a user has set may pause for
+ * longer, and take more of the disk.
+ */
 const SET_SCHEDULE = `swarm update --backup-schedule '${DEFAULTS.backupSchedule}' --backup-pause-limit 5m`;
 const OPERATIONS = "swarm backup operations";
 
-/** A step is named when it has lasted this long. */
+/** A step of a data operation is reported as slow when it has lasted this long. */
 const SLOW_STEP_MS = 60_000;
 
-/** The schedule by which sets are made under the service's name. */
+/** The service's own backup schedule, or else the swarm's if that makes backup sets under this service's name. */
 function scheduleOf(service: Service): Schedule | undefined {
   const { Labels } = service.Spec;
   const cron = Labels?.["skep.backup.schedule"];
@@ -64,7 +67,7 @@ function lateness(
   nowMs: number,
 ): string {
   const { LastSuccessAt, TriedAt } = service.BackupStatus ?? {};
-  // One that was created stopped has nothing to back up yet.
+  // A service that was created stopped has nothing to back up yet.
   if (!service.BackupStatus && isStopped(service.Spec) && !service.BackupCoverage?.Schedule)
     return "";
   if (isAhead(msOf(LastSuccessAt) ?? 0, nowMs))
@@ -86,8 +89,9 @@ function lateness(
 }
 
 /**
- * Whether the service's last backup is off-site. A repository that is a path may be on the same disk. If a copy began while the
- * backup ran, another follows at once, and its failure has a finding of its own.
+ * Whether the service's last backup has an off-site copy. A repository that is a local path does not count: it may be
+ * on the same disk. If a copy began while the backup ran, another follows at once, and its failure has a finding of its
+ * own.
  */
 function isOffsite(service: Service, { offsite, offsiteContents }: Facts): boolean {
   const copied = { ...offsiteContents, CopiedAt: offsite?.CopiedAt };
@@ -112,7 +116,8 @@ function findingsOf(
   const { BackupDamage: damage } = service;
   const name = serviceName(service);
   const schedule = scheduleOf(service);
-  // A user who has ended a schedule may delete its sets too.
+  // A lost backup is reported only while the service has a schedule: a user who has ended it may delete its backups
+  // too.
   const isGone =
     isBackedUp(service) && isLastBackupLost(service, facts.nodes, facts.offsiteContents);
   const last =
@@ -121,7 +126,7 @@ function findingsOf(
     ({ Kind, Phase }) => Kind === "backup" && (Phase === "running" || Phase === "waiting"),
   );
   const state = open ? `. ${operationText(open, nowMs)}` : "";
-  // Nothing has gone wrong if the swarm has no other machine.
+  // On a single node, a backup without a second copy is only a note.
   const isAlone = facts.nodes?.length === 1;
   const lowered = service.BackupCoverage?.Lowered;
   const late = schedule && lateness(service, schedule, open, nowMs);
@@ -185,7 +190,7 @@ function findingsOf(
   ];
 }
 
-/** A restore that has stopped between two volumes, and that nothing continues. */
+/** Reports a restore that has replaced only some of a replica's volumes, and is no longer running. */
 function halfRestored(
   service: Service,
   operations: readonly DataOperation[],
@@ -193,7 +198,7 @@ function halfRestored(
   const restores = operations.filter(({ Kind }) => Kind === "restore");
   if (!service.HalfRestoredSlots || restores.some(({ Phase }) => Phase === "running")) return [];
   const name = serviceName(service);
-  // Other replicas may be sound, and must not be taken back with it.
+  // Advise restoring only this replica. The others may be intact, and must not be reset to the backup.
   const [slot] = service.HalfRestoredSlots;
   const replica = slot === 0 ? name : `${name}.${slot}`;
   const last = restores.toSorted((a, b) => byTime(a.CreatedAt, b.CreatedAt)).at(-1);

@@ -1,4 +1,7 @@
-/** Which finding only follows from which other. In doubt there is no cause, so both are shown. */
+/**
+ * Decides which finding is only a consequence of which other. If that is uncertain, no cause is named, so both are
+ * shown.
+ */
 import {
   hasFailed,
   isWanted,
@@ -41,7 +44,7 @@ const WITHIN_SERVICE: Readonly<Record<string, readonly FindingCode[]>> = {
   "volume-backup-warning": ["volume-backup-failed"],
 };
 
-/** The node on which a slot with these tasks was last, or for whose data it waits. */
+/** The node on which a slot with these tasks last ran, or for whose data it waits. */
 export function lastNodeOf(tasks: readonly Task[]): string | undefined {
   return tasks.map((task) => task.NodeID || dataNodeOf(task)).findLast(Boolean);
 }
@@ -65,7 +68,10 @@ export function causesAmong(
     const all = (id && about.get(id)) || [];
     return codes.flatMap((code) => all.filter(({ Code }) => Code === code))[0];
   }
-  /** A full disk or a failed engine. Of several, the last is the node's own report. */
+  /**
+   * The finding that keeps a node from taking tasks, such as a full disk or a failed engine. The last one is preferred,
+   * because it is the node's own report.
+   */
   function blockerOn(nodeId: string | undefined): Finding | undefined {
     return ((nodeId && about.get(nodeId)) || []).findLast(
       ({ Code, Level }) => Level === "broken" && ruleOf(Code)?.effect.startsWith("no-"),
@@ -78,7 +84,10 @@ export function causesAmong(
     ? blockerOn(usable[0]?.ID)
     : undefined;
 
-  /** Whether the node's advice is not enough for the service's data: it may start without it, or cannot go elsewhere with it. */
+  /**
+   * Whether the service needs its own finding besides that of its node: it may start elsewhere without its data, or its
+   * constraints keep it from moving with the data.
+   */
   function needsOwnAdvice({ Spec, ServiceStatus }: Service): boolean {
     if (ServiceStatus?.Waits) return Boolean(Spec.TaskTemplate.Placement?.Constraints?.length);
     return localVolumes(Spec).length + localDirectories(Spec).length > 0;
@@ -110,7 +119,7 @@ export function causesAmong(
         return causes.every(Boolean) ? causes[0] : undefined;
       }
       case "volume-backup-failed": {
-        // A backup that had failed before has a cause of its own.
+        // Blame the absent node only if the backup was tried after the node went away.
         const since = times.find(({ ID }) => ID === away?.Subject.ID)?.StateSince ?? "";
         if (Date.parse(service.BackupStatus?.TriedAt ?? "") >= Date.parse(since)) return away;
         return homes.map(blockerOn).find(Boolean) ?? blockerOfAll;
@@ -125,7 +134,8 @@ export function causesAmong(
     const isHeld =
       Code === "dependency-unmet" ||
       (Code === "update-paused" && service.UpdateStatus?.HeldByDependency);
-    // A program fails without its database, but is not rejected because of it, and no longer needs a job that has run.
+    // A missing dependency explains a task that fails or is not ready, but not one that is rejected. A dependency that
+    // only has to complete is no longer needed by a running task.
     const isFailing =
       Code === "task-not-ready" ||
       (Code === "tasks-failing" && shownBy(finding)?.Status.State === "failed");
@@ -135,7 +145,10 @@ export function causesAmong(
       .find((cause) => cause && (isHeld || cause.Level === "broken"));
   }
 
-  /** The services of a project often share an image, and are all rejected for one reason. */
+  /**
+   * Groups the findings whose tasks were rejected with the same image and error, as is common among the services of a
+   * project. The first counts as the cause of the others.
+   */
   const rejections = groupBy(findings, (finding) => {
     const task = finding.Code === "update-rolled-back" ? undefined : shownBy(finding);
     return task?.Status.State === "rejected" && `${imageOf(task)} ${task.Status.Err}`;
@@ -148,11 +161,14 @@ export function causesAmong(
     const first = firstRejection.get(finding);
     if (first !== finding) return first;
     const lacking = found(finding.Subject.ID, ["image-missing", "image-unreachable"]);
-    // As a note, it is about the image of a rollback.
+    // At the level of a note, that finding is about the previous spec's image, and so explains nothing.
     return lacking?.Level === "note" ? undefined : lacking;
   }
 
-  /** Replicas that share a volume leave it together, and one choice settles them all. */
+  /**
+   * Groups findings about left-behind volumes by their advice. Replicas that share a volume leave it together, and one
+   * command resolves them all.
+   */
   const adviceOf = ({ Evidence, Next }: Finding): string => `${Evidence}\n${Next}`;
   const leavers = groupBy(
     findings.filter(({ Code }) => Code === "volumes-left-behind"),

@@ -13,7 +13,10 @@ import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
 import type { Facts } from "./facts.ts";
 
-/** The words for the copies of a changed file of which other tasks have another version; undefined for any other volume. */
+/**
+ * The finding's text for a mounted file that was changed on some nodes, so that tasks see different versions; undefined
+ * if `copies` are of any other volume.
+ */
 export function unsharedFile(
   copies: readonly NodeVolume[],
   { services = [] }: Facts,
@@ -35,7 +38,10 @@ export function unsharedFile(
   };
 }
 
-/** Finds services that have written to a file which their node has not made a volume of. */
+/**
+ * Finds services that have written to a mounted file which their node has not turned into a volume, so that other nodes
+ * and backups lack the changes.
+ */
 export const writtenFiles: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks);
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
@@ -58,7 +64,7 @@ export const writtenFiles: Check = ({ services = [], nodes = [], tasks = [] }) =
   return { well: "", findings };
 };
 
-/** Finds services that went on with another copy of a file than the one that they had written to. */
+/** Finds services whose node has set aside one version of a changed file, so that their tasks continue with another. */
 export const setAsideFiles: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks.filter(({ Status }) => Status.State === "running"));
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));

@@ -34,5 +34,8 @@ export function on(facts: Facts, { ID, Name }: Subject, command: string): string
   return ID === facts.swarm.NodeID && !facts.isReadElsewhere ? command : `on ${Name}: ${command}`;
 }
 
-/** The next step where each copy has data that the other lacks. Either choice gives data up, so choices stand only in the evidence. */
+/**
+ * The next step to advise if each copy has data that the other lacks. Choosing either discards data, so the commands
+ * for that appear only in the evidence.
+ */
 export const COMPARE_COPIES = "swarm volume ls -o wide";

@@ -20,7 +20,7 @@ interface Advice {
 }
 
 const START_ENGINE = "systemctl reset-failed docker; systemctl restart docker";
-/** A daemon that hangs would keep systemd waiting for 90 s. */
+/** Kills the daemons first, because one that hangs would keep systemd waiting for 90 s. */
 const RESTART_ENGINE =
   "systemctl kill --kill-who=main --signal=KILL containerd docker; systemctl restart containerd docker";
 const LEAVE = "swarm leave --force";
@@ -38,7 +38,7 @@ function lowerMtu(subject: string): string {
   return `ip link set dev ${shellWord(device)} mtu ${shellWord(mtu)}`;
 }
 
-/** address-checks.ts reports this one, even while the node waits for the address and has no conditions. */
+/** Not reported here: address-checks.ts reports it, even while the node waits for the address and has no conditions. */
 const ADDRESS_LOST = "address-lost";
 type AdvisedReason = Exclude<ConditionReason, typeof ADDRESS_LOST>;
 

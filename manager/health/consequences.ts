@@ -1,4 +1,4 @@
-/** One cause gives one finding, which names what follows from it. */
+/** Folds findings into their root cause, so that one cause gives one finding, which lists its consequences. */
 import { byLevel, effectsOf } from "../../contract/views/findings.ts";
 import { serviceName, slotsOf, tasksByService } from "../../contract/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
@@ -13,7 +13,10 @@ import type { Facts } from "./facts.ts";
 
 const NAMED_MAX = 3;
 
-/** The evidence of these is kept, because it would show that they have another cause after all. */
+/**
+ * Findings whose evidence is kept when they are folded into a cause, because it may show that they have another cause
+ * after all.
+ */
 const WITH_EVIDENCE: ReadonlySet<string> = new Set([
   "disk-full",
   "tasks-failing",
@@ -25,7 +28,10 @@ const WITH_EVIDENCE: ReadonlySet<string> = new Set([
 const isOutage = ({ Code, Level }: Finding): boolean =>
   Level !== "note" && OUTAGES.some((code) => code === Code);
 
-/** The findings by their first cause, which is among its own. Those that cause each other stay apart. */
+/**
+ * Groups the findings by their root cause, which is a member of its own group. Findings that cause each other in a
+ * cycle each form their own group.
+ */
 function byRoot(findings: readonly Finding[], facts: Facts): Map<Finding, readonly Finding[]> {
   const causeOf = causesAmong(findings, facts);
   const causes = new Map(findings.map((finding) => [finding, causeOf(finding)]));
@@ -41,7 +47,7 @@ function byRoot(findings: readonly Finding[], facts: Facts): Map<Finding, readon
   });
 }
 
-/** By the ID of a service: the IDs of the running services that need it, and lack it now. */
+/** Returns a lookup from a service's ID to the IDs of the services whose dependency on it is currently unmet. */
 function dependantsIn({ services = [] }: Facts): (id: string) => readonly string[] {
   const ids = new Map(services.map((service) => [serviceName(service), service.ID]));
   const needs = services.flatMap(({ ID, ServiceStatus }) =>
@@ -59,7 +65,10 @@ const urlsText = (sites: readonly Site[]): string =>
     NAMED_MAX,
   );
 
-/** Folds what only follows from another finding into that, and names the sites that suffer from each. */
+/**
+ * Folds each finding that is only a consequence into its root cause, and adds the sites that are down or at risk
+ * because of it.
+ */
 export function foldConsequences(findings: readonly Finding[], facts: Facts): readonly Finding[] {
   const sites = (facts.sites ?? []).filter(({ Stopped }) => !Stopped);
   const sitesOf = groupBy(sites, ({ ServiceID }) => ServiceID);
@@ -78,7 +87,10 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
 
   const named = new Map(facts.services?.map((service) => [service.ID, aboutService(service)]));
   const placed = groupBy(facts.placements ?? [], ({ NodeID }) => NodeID);
-  /** A condition of a node concerns the services that run there, although it has not stopped them yet. */
+  /**
+   * Adds the services that run on a node to a finding about a condition of that node, even if it has not stopped them
+   * yet.
+   */
   function withExposed(finding: Finding): Finding {
     const { Code, Level, Subject } = finding;
     if (!ruleOf(Code) || Level === "note") return finding;
@@ -109,7 +121,7 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
     const down = theirs.filter(({ State }) => State === "down");
     const atRisk = theirs.filter((site) => site.State !== "down" && !stricken.has(site.ServiceID));
     if (effects.length + down.length + atRisk.length === 0) return root;
-    // What endangers data comes first, since later ones are only counted.
+    // List consequences that endanger data first, since only the first few are named.
     const isAboutData = ({ Code }: Finding): number => Number(/^(?:volume|offsite)-/.test(Code));
     const results = effects
       .toSorted((a, b) => isAboutData(b) - isAboutData(a))
@@ -117,12 +129,12 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
         WITH_EVIDENCE.has(Code) && Evidence !== root.Evidence ? `${Cause} (${Evidence})` : Cause,
       );
     const more = results.length > NAMED_MAX ? [`and ${results.length - NAMED_MAX} more`] : [];
-    // The finding of a node has the advice for the data, but not the way on for a service that can do without it.
+    // The node's finding advises on recovering the data. Add how a service that can do without its data stops waiting.
     const optOut = (facts.services ?? [])
       .filter(({ ID }) => effects.some(({ Subject }) => Subject.ID === ID))
       .flatMap(({ ServiceStatus }) => ServiceStatus?.Waits?.[0]?.Alternatives ?? [])
       .filter((text) => text.includes(OPT_OUT));
-    // The leader names an eviction only while that would end a wait.
+    // The leader's advice mentions an eviction only while that would end the wait.
     const grace = optOut.some((text) => text.includes("swarm node evict"))
       ? `, and the swarm's --reboot-grace is over. If the machine is off, "swarm node evict" ends that period`
       : "";

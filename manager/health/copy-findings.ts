@@ -104,7 +104,10 @@ function left(
   };
 }
 
-/** A copy that the swarm has only found on a node has no recorded use. */
+/**
+ * When the copy was last used. For a copy that the swarm has only found on a node, no use is recorded, so its change
+ * time is taken.
+ */
 function lastUseMs({ LastUsedAt, ChangedAt }: NodeVolume): number {
   return Date.parse(LastUsedAt ?? "") || Date.parse(ChangedAt ?? "") || 0;
 }
@@ -130,7 +133,7 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
       Evidence: `it was deleted there, or the machine is new or was put back to a snapshot. That was noticed ${ago(copy.DeletedAt, facts.nowMs).toLowerCase()}. ${older}To fill it from a backup: swarm backup restore ${shellWord(userName(user))}. To go on without its data: ${choose(copy)} --empty`,
       Next: `swarm backup ls ${name}`,
     };
-  // Its other tasks run as before, and the node may have been removed for good.
+  // Only a note for a global service: its other tasks run as before, and the node may have been removed for good.
   if (copy.Users.every(({ Slot }) => !Slot))
     return {
       Code: "volume-not-placed",
@@ -152,9 +155,9 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
 }
 
 /**
- * How to end the separate copies of a service's replicas.
+ * Advice for a service whose replicas use separate copies of the same data.
  * @param merge how to bring the files together
- * @param giveUp the sentence about the choice that follows
+ * @param giveUp the sentence with the command that discards one copy
  */
 export function joiningAdvice(
   spec: ServiceSpec | undefined,
@@ -170,7 +173,10 @@ export function joiningAdvice(
   return `These are separate databases, whose files cannot be mixed. If that is meant, set max_replicas_per_node: 1. To keep one, ${step}`;
 }
 
-/** The finding for a service whose replicas use several of the copies. That of its first replica is the one to keep. */
+/**
+ * The finding for a service whose replicas use different copies of one volume. It advises keeping the copy of the first
+ * replica.
+ */
 function divided(copies: readonly NodeVolume[], service: string, facts: Facts): Words | undefined {
   const uses = copies
     .flatMap((copy) => copy.Users.map((user) => ({ copy, user })))
@@ -195,7 +201,10 @@ function divided(copies: readonly NodeVolume[], service: string, facts: Facts): 
   };
 }
 
-/** The replicas that have left the copy. One that was scaled away counts only if no earlier one of its service stands for it. */
+/**
+ * The replicas that have left the copy behind. A replica that was scaled away is omitted if a lower slot of its service
+ * has left the copy too.
+ */
 function leaversOf({ Users }: NodeVolume, { services = [] }: Facts): readonly User[] {
   const all = Users.filter(({ HasLeft }) => HasLeft);
   return all.filter(({ Service, Slot }) => {
@@ -250,7 +259,10 @@ function findingsOf(
   return found;
 }
 
-/** Each lasts until a user has chosen a copy, restored one, or removed the service. */
+/**
+ * The findings about copies of volumes. Each lasts until a user has chosen a copy, restored one, or removed the
+ * service.
+ */
 export function copyFindings(
   volumes: readonly NodeVolume[],
   facts: Facts,

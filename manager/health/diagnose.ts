@@ -105,16 +105,19 @@ function resultOf(
   }
 }
 
-/** With each effect of a cause as a finding of its own. Notifications follow each one until it is resolved. */
+/**
+ * Runs all checks, without folding consequences into their causes. Notifications need that, to track each finding until
+ * it is resolved.
+ */
 export function diagnoseInFull(facts: Facts): Health {
-  // The other checks would report faults of the past.
+  // While this manager replays its log, only the quorum is checked. The other checks would report faults of the past.
   const [ofProbes, ofStore] = facts.swarm.CatchingUp ? [[quorum], []] : [OF_PROBES, OF_STORE];
-  const isInDoubt = isUnled(facts) || Object.keys(facts.failures).length > 0;
+  const isIncomplete = isUnled(facts) || Object.keys(facts.failures).length > 0;
   const results = [
     ...ofProbes.flatMap((check) => resultOf(check, facts) ?? []),
     ...ofStore
       .flatMap((check) => resultOf(check, facts) ?? [])
-      .map((result) => (isInDoubt ? { ...result, well: "" } : result)),
+      .map((result) => (isIncomplete ? { ...result, well: "" } : result)),
   ];
   const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
   const StateBackups = (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
@@ -130,7 +133,7 @@ export function diagnoseInFull(facts: Facts): Health {
   };
 }
 
-/** For people: one finding for each cause. */
+/** The health report for people, with consequences folded so that each cause has one finding. */
 export function diagnose(facts: Facts, health: Health = diagnoseInFull(facts)): Health {
   const folded = foldIntoAwayNodes(foldConsequences(health.Findings, facts), facts);
   return { ...health, Findings: folded.toSorted(byLevel) };

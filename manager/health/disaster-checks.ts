@@ -16,7 +16,7 @@ import type { Facts } from "./facts.ts";
 /** How many things the finding lists. */
 const NAMED_MAX = 20;
 
-/** These say already that a service's latest data is not safe. */
+/** Findings that already say that a service's latest data is not safe, so it is not listed again. */
 const TOLD: ReadonlySet<FindingCode> = new Set([
   "volume-backup-failed",
   "volume-backup-overdue",
@@ -26,11 +26,14 @@ const TOLD: ReadonlySet<FindingCode> = new Set([
 
 interface Loss {
   readonly text: string;
-  /** The command that saves it, if there is one. */
+  /** The command that saves this data off-site, if there is one. */
   readonly next?: string;
 }
 
-/** Only admins get the repository's settings, and only they can start a copy. */
+/**
+ * The command that makes an off-site copy. Only admins may run it, and only they have `facts.offsite`, so others are
+ * told to ask one.
+ */
 function copyCommand({ offsite }: Facts, { IsSet }: OffsiteContents): string {
   const command = IsSet ? "swarm backup offsite copy" : "swarm backup offsite set --help";
   return offsite ? command : `ask an admin to run: ${command}`;
@@ -76,7 +79,10 @@ function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] 
   });
 }
 
-/** An image that is lost already has a finding of its own. */
+/**
+ * The images without an off-site copy. Those that no node has any more are left out, because they have their own
+ * finding.
+ */
 function imageLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] {
   const names = (facts.keptImages ?? [])
     .filter(({ ID, NodeIDs }) => NodeIDs.length > 0 && !contents.ImageIDs.includes(ID))
@@ -91,7 +97,10 @@ function repositoryLosses(facts: Facts, contents: OffsiteContents): readonly Los
   return contents.IsOnOwnDisk ? [{ text, next }] : [];
 }
 
-/** One finding for all that an off-site restore would not bring back, and that no finding about backups names. */
+/**
+ * One finding that lists everything that an off-site restore would not bring back, except what another finding about
+ * backups already names.
+ */
 export const disasterLosses: Check = (facts) => {
   const { services, tasks = [], offsiteContents: contents } = facts;
   if (!services || !contents || facts.offsite?.RestoringSince) return undefined;
@@ -108,7 +117,8 @@ export const disasterLosses: Check = (facts) => {
     return { well: "", findings: [] };
   const named = losses.slice(0, NAMED_MAX).map(({ text }) => text);
   const more = losses.length > NAMED_MAX ? `, and ${losses.length - NAMED_MAX} more` : "";
-  // With the swarm's schedule, that label would also end the backups of the service's volumes.
+  // While the swarm has a backup schedule, `skep.backup.none` would also end the backups of the service's volumes, so
+  // it is advised only with a caveat.
   const mayLabel = swarmSchedule(facts.swarm) === "";
   const label = mayLabel
     ? "set the label skep.backup.none=true"

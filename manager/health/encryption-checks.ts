@@ -52,7 +52,7 @@ function cutOff(node: Node, facts: Facts): KnownFinding {
   };
 }
 
-/** What keeps an upgraded swarm from being encrypted: the nodes, the reason and its cure. */
+/** Why traffic in an upgraded swarm is still unencrypted, as pairs of a cause and its remedy. */
 function plainCauses({ swarm, nodes = [] }: Facts): readonly (readonly [string, string])[] {
   const unable = nodes.filter(({ Status }) => Status.LacksEncryption);
   const causes = [...groupBy(unable, ({ Status }) => Status.LacksEncryption)].map(
@@ -70,7 +70,8 @@ function plainCauses({ swarm, nodes = [] }: Facts): readonly (readonly [string, 
       ...causes,
       [`${someNames(plain)} wait until all managers are upgraded`, "swarm upgrade"],
     ];
-  // A node with a closed port is plain to all others, and they only to that node.
+  // Blame the nodes with the most unencrypted peers. A node with a closed port has all others as such peers, while they
+  // have only that node.
   const count = ({ Status }: Node): number =>
     Status.PlainPeers?.filter((id) => able.has(id)).length ?? 0;
   const most = Math.max(...plain.map(count));
@@ -94,7 +95,7 @@ export const encryption: Check = (facts) => {
     return { well: "overlay encryption (switched off)", findings: cut };
   if (swarm.OverlayEncryption === "on") return { well: "", findings: cut };
   const causes = plainCauses(facts);
-  // A node that is cut off is among the causes.
+  // No finding is dropped here: a node that is cut off is always among the causes.
   if (causes.length === 0) return undefined;
   const finding: KnownFinding = {
     Code: "overlays-unencrypted",

@@ -11,7 +11,7 @@ const ROLLBACK_NEWS_MS = 3_600_000;
 /** A slot whose last failure is older has recovered. */
 const FAILURE_RECENT_MS = 5 * 60_000;
 
-/** Failures that are further apart are separate events, and no crash loop. */
+/** Failures that are further apart than this are separate events, not a crash loop. */
 const RELATED_MS = 3_600_000;
 
 /** A task that has run this long has recovered, whatever its predecessors did. */
@@ -44,12 +44,15 @@ export function changedAt({ UpdatedAt }: Task): number {
   return Date.parse(UpdatedAt);
 }
 
-/** Whether the slot's first task is on its way. */
+/** Whether the slot's first task is still starting, within the time allowed. */
 export function isFirstStart(slot: Slot, now: number): boolean {
   return slot.tasks.length === 1 && isPlannedStart(slot, now);
 }
 
-/** Whether the slot's newest task is on its way, and follows no failure. The history may have dropped failed tasks, but they are counted. */
+/**
+ * Whether the slot's newest task is still starting within the time allowed, and is not a restart after a failure. Its
+ * restart count tells that even if the failed tasks were pruned.
+ */
 export function isPlannedStart({ tasks }: Slot, now: number): boolean {
   const task = tasks.at(-1);
   if (!task || restartsOf(task) > 0) return false;
@@ -84,14 +87,15 @@ function failuresIn(service: Service, tasks: readonly Task[], now: number): Fail
   const found = { times: timesUpTo(last, tasks), last, isBetweenCrashes: false };
   const [successor, ...later] = tasks.slice(tasks.indexOf(last) + 1);
   if (!successor) {
-    // The task that a start-first update was to replace has kept running. A later change, such as scaling, clears the status.
+    // Ignore the failure if the update was rolled back and the old task kept running, as in a start-first update. A
+    // later change, such as scaling, clears the update status.
     const isNoUpdateLeft =
       !service.UpdateStatus || service.UpdateStatus.State === "rollback_completed";
     if (isNoUpdateLeft && tasks.some(isLive)) return undefined;
     const isOver = ageOf(changedAt(last), now) > GIVEN_UP_MS;
     return found.times > 1 || isOver ? found : undefined;
   }
-  // A failure says something only about its own restart, and nothing about a task that an update or a move has made.
+  // A failure counts only while its direct restart is the newest task, not a task that an update or a move has created.
   const isRestart =
     later.length === 0 && isWanted(successor) && isDeepStrictEqual(successor.Spec, last.Spec);
   const runs = (task: Task): boolean => task.Status.State === "running";

@@ -35,7 +35,7 @@ function findingOf(facts: Facts, nodeId: string, fault: LoopFault): KnownFinding
   };
 }
 
-/** Reports what keeps failing in the managers. Workers have conditions for it. */
+/** Reports the control loops that keep failing on managers. Workers report theirs as node conditions. */
 export const faults: Check = (facts) => ({
   well: "",
   findings: (facts.managers ?? []).flatMap(({ NodeID, Report }) =>

@@ -44,7 +44,7 @@ function areLinked(a: Manager, b: Manager): boolean {
   return !a.Report?.Unreachable?.includes(b.NodeID) && !b.Report?.Unreachable?.includes(a.NodeID);
 }
 
-/** How many of the managers that are up may fail, whichever they are, so that one of the rest still reaches a quorum. */
+/** How many of the managers in `up` may fail, in the worst case, while one of the rest still reaches a quorum. */
 function spareAmong(up: readonly Manager[], needed: number): number {
   const reach = up.map((one) => up.filter((other) => areLinked(one, other)).length);
   // A lower bound. The worst failures take the best connected managers, and the next one loses a link with each.
@@ -60,7 +60,10 @@ export function isQuorumLinked(managers: readonly Manager[], down: ReadonlySet<s
   return spareAmong(left, quorumOf(voters.length)) >= 0;
 }
 
-/** The ready nodes that would be cut off if `manager` were the leader. Nodes do not know a learner yet. */
+/**
+ * The ready nodes that would be cut off if `manager` were the leader. None for a Raft learner, whose address the nodes
+ * do not know yet.
+ */
 export function cutOffFrom(manager: Manager, nodes: readonly Node[]): readonly Node[] {
   const ids = new Set(manager.Learner ? [] : manager.Report?.UnreachableFrom);
   return nodes.filter(({ ID, Status }) => ids.has(ID) && Status.State === "ready");
@@ -90,7 +93,7 @@ export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
   const needed = quorumOf(total);
   const spare = spareAmong(running, needed);
   const Evidence = `${up} of ${total} managers ${up === 1 ? "is" : "are"} up, ${needed} needed`;
-  // The next election may cut nodes off, which has its own finding.
+  // Do not report the quorum as fine if the next election may cut nodes off. That has its own finding.
   const losesNodes = voters.some((one) => cutOffFrom(one, nodes).length > 0);
   const well = losesNodes || !own ? "" : `quorum (${Evidence}: ${spare} more may fail)`;
   const found = (
@@ -202,7 +205,10 @@ function cutsFromNodes(facts: Facts): readonly KnownFinding[] {
   });
 }
 
-/** This node reaches both ends of such a link, so only they can tell. */
+/**
+ * Finds broken Raft connections between two other managers. This node reaches both, so only their own reports show
+ * that.
+ */
 function cutsBetweenOthers(facts: Facts): readonly KnownFinding[] {
   const others = (facts.managers ?? []).filter(
     (one) => isUp(one) && one.NodeID !== facts.swarm.NodeID,
@@ -304,8 +310,8 @@ function skewMs({ Report: one }: Manager, { Report: other }: Manager): number {
 }
 
 /**
- * Checks that the managers' clocks agree. It names only managers that cannot report clock skew as a condition (which
- * compares all nodes): when there is no leader.
+ * Checks that the managers' clocks agree. Normally nodes report their clock skew as a condition, so this names only
+ * managers that cannot, as when there is no leader.
  */
 export const clocks: Check = (facts) => {
   const { managers = [], nodes = [] } = facts;

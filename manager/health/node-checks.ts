@@ -24,10 +24,16 @@ import { absenceText } from "../../contract/views/state-texts.ts";
 /** A certificate with less than this fraction of its lifetime left should have been renewed already. */
 const CERTIFICATE_LEFT_MIN = 0.1;
 
-/** A worker that has not found a moved manager is down after this time, milliseconds. */
+/**
+ * A worker that goes down within this time after a manager's address has changed may have failed to find the new
+ * address, milliseconds.
+ */
 const MOVE_NOTICED_MS = 600_000;
 
-/** A root of 0.6.0 begins a year before it was made. Nothing replaces it unasked, because join tokens and logins pin it. */
+/**
+ * Reports a root certificate that is not valid yet, because it was created with a clock that was ahead. Release 0.6.0
+ * backdated a root by only one year. It is never replaced automatically, because join tokens and logins pin it.
+ */
 function earlyRoot({ swarm, rootBeginsMs: beginsMs = 0, nowMs }: Facts): readonly KnownFinding[] {
   if (beginsMs <= nowMs) return [];
   return [
@@ -100,14 +106,15 @@ export const certificates: Check = (facts) => {
   return { well: "certificates", findings };
 };
 
-/** The data that replicas still have on the node. That of global services is the node's own. */
+/** The data that replicas still need on the node. The data of global services belongs to the node, and does not count. */
 function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
   const { services = [], volumes = [] } = facts;
   const waits = services.flatMap(({ ServiceStatus: { Waits = [] } = {} }) =>
-    // A list that was cut short may lack this node.
+    // If the list of waits was truncated, it may omit this node, so all of it counts.
     Waits.filter(({ NodeID }) => NodeID === ID || Waits.length >= SLOTS_SHOWN_MAX),
   );
-  // A job that has ended, or a service that is stopped, does not wait yet.
+  // Also count the volumes of replicas without a task, such as an ended job or a stopped service, which do not wait
+  // yet.
   const copies = volumes.filter(
     ({ Name, NodeID, IsLocal, IsEmpty, Users }) =>
       NodeID === ID &&
@@ -125,7 +132,7 @@ function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
   const name = isNameShared ? node.ID : nodeName(node);
   const word = shellWord(name);
   if (node.Status.State !== "down") return `swarm node ps ${word}`;
-  // It may have the only copy of data that is not among the facts.
+  // Never advise a removal on incomplete facts: the node may have the only copy of data that the caller cannot see.
   if (facts.isLimited)
     return "ask an admin to start the machine and its swarmd, or to run swarm doctor";
   if (facts.isLeaderless || Object.keys(facts.failures).length > 0)
@@ -142,13 +149,16 @@ function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
   const hasLeft = node.Status.Message === LEFT_MESSAGE;
   const gone = isNameShared && !hasLeft ? "gone for good, or has joined again" : "gone for good";
   const start = `${hasLeft ? joinAgainAdvice(data) : "start the machine and its swarmd"}. If it is ${gone}`;
-  // The removal may start replicas without their data, so it is advised only once they have other data.
+  // Removing the node may start replicas without their data, so a recovery is advised first if there is any.
   const recovery = recoveryAdvice(data);
   if (recovery === "") return `${hasLeft ? "" : `${start}: `}${demote}swarm node rm ${word}`;
   return `${start}, do not remove it yet. ${demote ? `Demote it: swarm node demote ${word}. Then` : "First"} ${recovery}`;
 }
 
-/** For a worker that went silent before this manager moved, or soon after; otherwise empty. */
+/**
+ * Advice to rejoin, for a worker that went silent before this manager's address changed, or soon after; otherwise
+ * empty.
+ */
 function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
   if (node.Status.Message === LEFT_MESSAGE) return "";
   if (!move || node.Spec.Role === "manager" || sinceMs > Date.parse(move.At) + MOVE_NOTICED_MS)

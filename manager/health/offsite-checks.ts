@@ -12,7 +12,7 @@ const OVERDUE_MS = 6 * 3_600_000;
 const REPAIR_SHOWN_MS = 3 * 24 * 3_600_000;
 const NAMED_MAX = 5;
 
-/** Listing takes minutes without a cache by then, and fails at about five times as many. */
+/** With this many snapshots, listing the repository takes minutes without a cache. It fails at about five times as many. */
 const SNAPSHOTS_MAX = 10_000;
 
 const COPY = "swarm backup offsite copy";
@@ -66,7 +66,8 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
     ? `the last whole copy was made ${since(CopiedAt)}`
     : "there is no whole copy yet";
   const findings = [...damageFindings(offsite ?? {}, nowMs)];
-  // The last copy of a restored swarm is the lost one's, until its own first has had time to finish.
+  // After a restore, the last copy is that of the lost swarm. It is not overdue until this swarm's first copy has had
+  // time to finish.
   const isOwn = Date.parse(CopiedAt ?? "") > Date.parse(offsite?.RestoredAt ?? "1970");
   const isLate = (isOwn ? [CopiedAt] : [CopiedAt, SetAt]).every(
     (time) => !time || Math.abs(nowMs - Date.parse(time)) > OVERDUE_MS,

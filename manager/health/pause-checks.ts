@@ -3,11 +3,15 @@ import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, type Check } from "./check.ts";
 
-/** Finds tasks that count as running, although their containers are paused. A backup resumes its own. */
+/**
+ * Finds tasks that count as running, although their containers are paused. Tasks that a running backup has paused are
+ * left out: it resumes them.
+ */
 export const pauses: Check = (facts) => {
   const { tasks = [], services = [], operations = [] } = facts;
   const names = new Map(services.map((service) => [service.ID, serviceName(service)]));
-  // Only a backup pauses a process, and a download is not always among the operations.
+  // Skip processes: only a backup can pause one, and a backup that is being downloaded is not always among the
+  // operations.
   const ofProcesses = new Set(
     services.flatMap(({ ID, Spec }) => (Spec.Labels?.["skep.runtime"] === "process" ? ID : [])),
   );

@@ -29,7 +29,7 @@ export const closedProxyPorts: Check = (facts) => ({
   })),
 });
 
-/** Finds a Caddy that takes the configuration, but does not keep all its promises. */
+/** Finds a proxy whose version of Caddy accepts the configuration, but may fail requests while a replica is replaced. */
 export const proxyVersion: Check = ({ proxy, services = [] }) => ({
   well: "",
   findings: services

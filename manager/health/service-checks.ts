@@ -63,7 +63,7 @@ interface Examined {
   readonly down: ReadonlyMap<string, string>;
   /** The names of all services. */
   readonly names: ReadonlySet<string>;
-  /** The names of those that another one depends on. */
+  /** The names of the services that another service depends on. */
   readonly needed: ReadonlySet<string>;
   /** Its sites that are down for lack of a ready task. */
   readonly downSites: readonly Site[];
@@ -95,7 +95,7 @@ function failedRun({ service, name, word, slots, now }: Examined): Found | undef
   );
 }
 
-/** The command of `compose run`, which is never repeated. A detached one stays for its logs. */
+/** Reports a failed one-off run (`compose run`), which is never repeated. A detached one is kept for its logs. */
 function failedCommand({ name, word, slots, now }: Examined): Found | undefined {
   const task = slots.flatMap(({ tasks }) => tasks).find(hasFailed);
   return (
@@ -109,7 +109,10 @@ function failedCommand({ name, word, slots, now }: Examined): Found | undefined 
   );
 }
 
-/** A detached run whose task was stopped, as by a drain, or lost with its node. That task may have left the history. */
+/**
+ * Reports a detached one-off run whose task was stopped, as by a drain, or lost with its node. That task may have been
+ * pruned from the history.
+ */
 function cutOffCommand({ service, name, word, slots, now }: Examined): Found | undefined {
   if (!service.Spec.Labels?.[DETACHED_LABEL] || service.ServiceStatus?.RunningTasks)
     return undefined;
@@ -125,7 +128,7 @@ function cutOffCommand({ service, name, word, slots, now }: Examined): Found | u
   };
 }
 
-/** A rejected task has never run, so it has no log. */
+/** The command that shows why a task failed. A rejected task has never run, so it has no log. */
 function causeCommand({ ID, Status }: Task, word: string): string {
   return Status.State === "rejected" ? `swarm task why ${ID}` : `swarm logs --tail 20 ${word}`;
 }
@@ -160,7 +163,7 @@ function unplaced({ name, word, slots }: Examined): Found | undefined {
   );
 }
 
-/** A replica that waits because of its data. The managers know why, and what ends the wait. */
+/** Reports a replica that waits for its data. The reason and the advice come from the service's status. */
 function awaiting({ service, name, slots }: Examined): Found | undefined {
   const [wait, ...others] = service.ServiceStatus?.Waits ?? [];
   if (!wait) return undefined;
@@ -190,7 +193,7 @@ function held({ service, name, slots, names }: Examined): Found | undefined {
   if (!unmet || !isHeld) return undefined;
   return {
     Code: "dependency-unmet",
-    // No start ends that wait.
+    // A dependency that does not exist will never start, so this wait does not end by itself.
     ...(!names.has(unmet.Service) && { Level: "broken" }),
     Cause: `service ${name} cannot start`,
     Evidence: `it ${dependencyText(unmet)}`,
@@ -198,7 +201,10 @@ function held({ service, name, slots, names }: Examined): Found | undefined {
   };
 }
 
-/** A drain, an update or a failover that the stop rule holds up. Its reason has the command, if one helps. */
+/**
+ * Reports a drain, update or failover that the stop rule delays to protect data or availability. The task's reason
+ * includes a command, if one helps.
+ */
 function ruled({ name, word, slots }: Examined): Found | undefined {
   const task = slots
     .flatMap(({ tasks }) => tasks)
@@ -242,7 +248,10 @@ function stranded(examined: Examined): Found | undefined {
   };
 }
 
-/** A node that is down may only be cut off, and then does not learn of a stop. */
+/**
+ * Reports a stopped service with a task on a node that is down. The node may only be cut off, and then keeps running
+ * the task.
+ */
 function unconfirmedStop(
   service: Service,
   tasks: readonly Task[],
@@ -332,7 +341,10 @@ function short({ service, name, word, excused }: Examined, isStarting: boolean):
   };
 }
 
-/** A service or site that is down although no other finding says why. A brief stop for a backup is told only for a site. */
+/**
+ * Reports a service or site that is down although no other finding says why. A brief stop for a backup is reported only
+ * if a site is down.
+ */
 function unserved(examined: Examined, isDown: boolean): Found | undefined {
   const { service, name, word, excused, downSites } = examined;
   const [site] = downSites;
@@ -348,7 +360,10 @@ function unserved(examined: Examined, isDown: boolean): Found | undefined {
   };
 }
 
-/** If the swarm has undone only this service's part of a release, the finding names the others, and the command that rolls them back. */
+/**
+ * If this service was rolled back while others of its stack run the new release, adds their names and the command that
+ * rolls back the whole stack.
+ */
 function withWayBack(found: Found, { service, release, siblings }: Examined): Found {
   const isOfRelease = ({ UpdateStatus }: Service): boolean =>
     Date.parse(UpdateStatus?.StartedAt ?? "") >= Date.parse(release?.At ?? "");
@@ -381,7 +396,7 @@ function update(examined: Examined): Found | undefined {
     return { Code: "update-paused", Cause, Evidence, Next: goOn };
   }
   const { Failure, FailedTaskID: TaskID, ChangedSince } = service.UpdateStatus ?? {};
-  // An update that has failed at night must still be seen in the morning, so it stays until the next change.
+  // A failed update is reported until the next change, so that one that failed at night is still seen in the morning.
   const isLatest =
     Failure && !ChangedSince && !(Date.parse(release?.At ?? "") > Date.parse(CompletedAt));
   if (State !== "rollback_completed" || !(isLatest || isRecentRollback(service, now)))
@@ -401,7 +416,10 @@ function update(examined: Examined): Found | undefined {
   return withWayBack(found, examined);
 }
 
-/** The job of an init step has the label too, if it shares its service's files. */
+/**
+ * Whether the service is a one-off run, recognized by the label that shares another service's files. The job of an init
+ * step may have that label too.
+ */
 function isOneOffRun({ Spec, StepOf }: Service): boolean {
   return Spec.Labels?.[FILES_OF_LABEL] !== undefined && StepOf === undefined;
 }
@@ -420,13 +438,15 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
     held(examined) ??
     stranded(examined);
   const ofUpdate = update(examined);
-  // The update's own message has only the id of a task, which may be gone.
+  // Merge the failure into the finding of the paused update, whose own message has only the id of a task that may be
+  // gone.
   const explained: readonly (typeof failure)[] =
     failure && ofUpdate?.Code === "update-paused"
       ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]
       : [failure, ofUpdate];
   const { RunningTasks = 0, NotReadyTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
-  // Otherwise the level of a crash loop would change with every restart.
+  // A task between two crashes does not count as serving. Otherwise the level of a crash loop would change with every
+  // restart.
   const unreliable = failures.filter(({ isBetweenCrashes }) => isBetweenCrashes).length;
   const isServed = RunningTasks - NotReadyTasks > unreliable;
   const isDown = !isOneOff && !isJob(service) && !isServed && DesiredTasks > 0;
@@ -465,7 +485,8 @@ export const services: Check = (facts) => {
   const down = new Map(
     nodes.filter(({ Status }) => Status.State === "down").map((node) => [node.ID, nodeName(node)]),
   );
-  // A global service has a task for such a node already. The node has its own finding.
+  // Slots on nodes that have never connected are not reported: a global service already has a task there, and the node
+  // has its own finding.
   const joining = new Set(nodes.filter(hasNeverConnected).map(({ ID }) => ID));
   const names = new Set(all.map(serviceName));
   const needed = new Set(all.flatMap(({ Spec }) => neededBy(Spec)));

@@ -51,7 +51,10 @@ function wordsFor(stack: string, { Kind, Subject = "", Service }: StackNotice): 
   }
 }
 
-/** Repeats what deployments have left behind or ended. What nobody has agreed to is a warning. */
+/**
+ * Reports the data that stack deployments have left behind, and the backups and sites that they have ended. It is a
+ * warning unless a user has confirmed it.
+ */
 export const stackNotices: Check = ({ stacks = [], services = [] }) => {
   const findings = stacks.flatMap(({ Name, Notices = [] }) =>
     Notices.flatMap((notice): readonly KnownFinding[] => {
@@ -59,7 +62,8 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
       if (IsConfirmed && (Kind === "backups" || Kind === "site")) return [];
       const words = wordsFor(Name, notice);
       const service = services.find(({ Spec }) => Spec.Name === Service);
-      // Stacks that are deployed from several files in turn always have such services.
+      // A service that is missing from the files is never a warning: stacks that are deployed from several files in
+      // turn always have some.
       const isWarning = !IsConfirmed && Kind !== "service";
       const Evidence = isWarning
         ? `${words.Evidence}. If that is intended, deploy once with --yes`
@@ -73,7 +77,10 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
 
 const nounOf = (action: string): string => (action === "remove" ? "removal" : action);
 
-/** One finding for the services of one stack in one request, unless some of them are stuck. */
+/**
+ * One finding for the services of one stack in one stop, start, restart or removal. If some are stuck, one finding for
+ * each of those instead.
+ */
 function unfinishedParts(parts: readonly Service[]): readonly KnownFinding[] {
   const stuck = parts.flatMap((service): KnownFinding | [] => {
     const { Action = "", Error } = service.Intent ?? {};

@@ -4,7 +4,7 @@ import { humanDuration } from "../../lib/ago.ts";
 import { aboutNode, on, SHOW_LOG, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
-/** A backup that is neither made nor has failed this long after it was due hangs. */
+/** A backup counts as hung if it has neither succeeded nor failed this long after it was due. */
 const GRACE_MS = 3_600_000;
 
 function findingsOf(facts: Facts, { NodeID, Report }: Manager): readonly KnownFinding[] {

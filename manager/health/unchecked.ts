@@ -17,17 +17,17 @@ export function isUnled({ managers = [], swarm, isLeaderless = false }: Facts): 
   return isLeaderless || (own !== undefined && !own.LeaderID);
 }
 
-/** A check that does not pass while a node has a condition about the same subject. */
+/** Wraps `check` so that it is not listed as passed while any node has a condition of `type`. */
 export function withoutCondition(type: ConditionType, check: Check): Check {
-  const doubted: Check = (facts) => {
+  const wrapped: Check = (facts) => {
     const { nodes = [], host } = facts;
     const all = [...nodes.map(({ Status }) => Status.Conditions), host?.Conditions];
     const result = check(facts);
     const hasOne = all.some((conditions) => conditions?.some(({ Type }) => Type === type));
     return result && hasOne ? { ...result, well: "" } : result;
   };
-  // A finding names the check if it throws.
-  return Object.defineProperty(doubted, "name", { value: check.name });
+  // Keep the name of the check, which a finding shows if it throws.
+  return Object.defineProperty(wrapped, "name", { value: check.name });
 }
 
 /** The part of {@link unchecked} that concerns only nodes that are silent. */

@@ -39,7 +39,7 @@ function leftVolumes(service: Service, tasks: readonly Task[]): KnownFinding | u
   };
 }
 
-/** Directories have no records, so the tasks tell. */
+/** Reports a replica that has left a bind-mounted directory behind on another node. Its task's labels show that. */
 function leftDirectory(
   service: Service,
   tasks: readonly Task[],
@@ -62,7 +62,10 @@ function leftDirectory(
   };
 }
 
-/** As with volumes, the directory of the first replica is the one to keep. */
+/**
+ * Reports replicas that have the same directory on different nodes. As with volumes, it advises keeping that of the
+ * first replica.
+ */
 function dividedDirectory(service: Service): KnownFinding | undefined {
   const [main, ...rest] = service.ServiceStatus?.DividedDirectories ?? [];
   const other = rest.find(({ Path, Node }) => Path === main?.Path && Node !== main.Node);

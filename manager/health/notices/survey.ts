@@ -74,12 +74,13 @@ export function leaderlessSurvey(facts: Facts): Survey {
 }
 
 /**
- * Notes may describe intended states, except the note about an update that did not happen. That is an event: it is sent only
- * while it is recent, so that the next one is new again.
+ * Whether a finding is worth a notification. Notes are not, because they may describe intended states. The note about a
+ * rolled-back update is an event: it is sent only while it is recent, so that the next rollback counts as new.
  */
 function isReported({ Code, Level, Subject }: Finding, { services = [], nowMs }: Facts): boolean {
   if (LEADERLESS.has(Code)) return false;
-  // The time of a start counts towards the patience, which is no shorter than the start may be.
+  // Findings of starting tasks are tracked even as notes, so that the start counts towards their delay. That delay is
+  // at least as long as a start may take.
   return (
     Level === "broken" ||
     Level === "warning" ||
@@ -93,7 +94,8 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
   const { times = [], services = [], managers = [], tasks = [] } = facts;
   const announced = new Set(times.filter(({ Announced }) => Announced).map(({ ID }) => ID));
   const isManagerExpected = managers.some(({ NodeID }) => announced.has(NodeID));
-  // Their replicas may find no room until the node is back.
+  // The services with tasks on nodes that have announced their absence. Their replicas may find no room until the node
+  // is back.
   const affected = new Set(
     tasks.filter(({ NodeID = "" }) => announced.has(NodeID)).map(({ ServiceID }) => ServiceID),
   );
@@ -108,9 +110,10 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
     // A replica that waits for its data needs a user, unless the node with the data is only rebooting.
     const home = awaited.get(TaskID);
     if (home !== undefined) return announced.has(home) ? ANNOUNCED_MS : 0;
-    // A stop for a backup is planned. One that lasts too long is more than a note.
+    // A stop for a backup is planned, and never reported. If it lasts too long, its level rises above a note.
     if (Code === "tasks-missing" && Level === "note" && copied.has(ID)) return Infinity;
-    // Somebody has asked for it. One that cannot go on is broken.
+    // A stop, start or removal in progress was requested by a user. It is reported only if it is stuck, which makes it
+    // broken.
     if (Code === "request-unfinished" && Level === "warning") return Infinity;
     if (Code === "version-differs") return UPGRADING_MS;
     if (announced.has(ID) || (Code === "quorum-at-risk" && isManagerExpected)) return ANNOUNCED_MS;
@@ -141,7 +144,7 @@ function checkedIn(
   const troubled = new Set(
     findings.filter(({ Code }) => OF_TASKS.has(Code)).map(({ Subject }) => Subject.ID),
   );
-  // A condition that has become worse, or unknown, has another code.
+  // A condition that has become worse, or unknown, has another code. Its earlier finding is then hidden, not resolved.
   const hiding = new Set(findings.filter(({ Level }) => Level !== "warning").map(conditionOf));
   hiding.delete("");
   // A silent node hides only its own findings.

@@ -5,7 +5,7 @@ import type { Survey } from "./survey.ts";
 /** How long a finding must be gone before it is resolved. It doubles each time the finding returns, up to the maximum. */
 const QUIET_MS = { first: 30_000, max: 16 * 60_000 };
 
-/** A finding that was absent this long must last its full patience again before it is reported. */
+/** A finding that was absent this long must last its full delay (its patience) again before it is reported. */
 const FADE_MS = 60_000;
 
 /** A finding that was absent this long no longer counts as recurring. */
@@ -31,7 +31,7 @@ export const EMPTY_LEDGER: Ledger = { open: [], queue: [] };
 interface Course {
   /** Whether it was present in the last survey that checked it. */
   isPresent: boolean;
-  /** The fraction of its patience that has passed. */
+  /** The fraction that has passed of its patience, which is the time that a finding must last before it is reported. */
   lasted: number;
   /** Whether its level was ever broken while it lasted. The level of a crash loop changes all the time. */
   wasBroken: boolean;
@@ -56,7 +56,10 @@ function keyAmong(open: ReadonlyMap<string, Notice>, finding: Finding): string {
   return keys.find((key) => open.get(key)?.Cause === finding.Cause) ?? keyOf(finding);
 }
 
-/** A site shows only its worst problem, so one that has given way to another is not resolved. */
+/**
+ * Whether a reported site problem is only hidden by a worse one. A site shows only its worst problem, so such a one is
+ * not resolved.
+ */
 function isHidden(told: Finding, { findings }: Survey): boolean {
   const isOfSite = ({ Code, Subject }: Finding): boolean =>
     /^(site|proxy)-/.test(Code) && Subject.ID === told.Subject.ID;

@@ -13,7 +13,7 @@ export interface FirewallRule {
 
 /** Starts each line of `ip6tables` in a listing. */
 export const IPV6_PREFIX = "ipv6 ";
-/** Beyond this many distinct rules in a chain, or ranges in the result, all remaining ports are in doubt. */
+/** Beyond this many distinct rules in a chain, or ranges in the result, all remaining ports count as possibly closed. */
 const RULES_MAX = 200;
 const PROTOCOLS = ["tcp", "udp", "sctp"];
 const PROTOCOL_NAMES: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: "sctp" };
@@ -55,8 +55,8 @@ export function drops(rules: readonly FirewallRule[], port: number, protocol: st
   return rule?.allows === false;
 }
 
-/** The ranges of ports in doubt, as rules that drop them, and the program whose rules cause the first doubt. */
-export function findDoubts(listing: string): {
+/** The ranges of possibly closed ports, as rules that drop them, and the first program whose rules may close one. */
+export function findPossiblyClosed(listing: string): {
   readonly name: string;
   readonly doubts: readonly FirewallRule[];
 } {
