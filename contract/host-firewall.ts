@@ -42,10 +42,10 @@ interface Closing extends Omit<HostFirewall, "doubts"> {
 export function parseFirewall(listing: string): HostFirewall {
   const found = [ofIptables(listing), ...listing.split(/^(?=table )/m).map(ofNftTable)];
   const closing = found.filter(({ rules }) => rules.some(({ allows }) => !allows));
-  const { name: doubting, doubts } = findPossiblyClosed(listing);
+  const { name: closingProgram, doubts } = findPossiblyClosed(listing);
   // iptables may keep its rules in nftables, where they are harder to read.
   const {
-    name = doubting,
+    name = closingProgram,
     rules = [],
     trustsSome = false,
   } = closing.find(isClosedByDefault) ?? closing[0] ?? {};

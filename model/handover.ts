@@ -1,7 +1,4 @@
-/**
- * Handovers move a site or published port from a source service to a target service. The source's tasks keep serving it
- * until the target is ready. Each site or port is one `Passage` (docs/decisions/0037-stack-records.md).
- */
+/** The sites and ports that pass from one service to another (docs/decisions/0037-stack-records.md). */
 import {
   PortProtocol,
   PublishMode,
@@ -15,13 +12,10 @@ import { portKey } from "./endpoint.ts";
 import { hasSite, isBehindProxy } from "./sites.ts";
 import { isRunning, isVacated, isWanted, type NodeLookup } from "./task-state.ts";
 
-/**
- * How long the source service keeps serving for a target that does not get ready. That leaves time to notice, and to
- * roll back.
- */
+/** How long a giver serves for a receiver that does not get ready. That leaves time to notice, and to roll back. */
 export const HANDOVER_MS_MAX = 3_600_000;
 
-/** Whether new connections still go to the source service. */
+/** Whether new connections still go to the giver. */
 export function isOpen({ switchedAtMs }: Passage): boolean {
   return switchedAtMs === 0;
 }
@@ -36,7 +30,7 @@ export function entranceText(passage: Passage): string {
   return `port ${publishedPort}${suffix}`;
 }
 
-/** The published ports that still lead to the source service. */
+/** The published ports that still lead to the giver. */
 export function openPorts(handover: Handover | undefined): readonly PortConfig[] {
   const open = handover?.passages.filter(isOpen) ?? [];
   return open.flatMap((one) => (one.entrance === "port" ? one.port : []));
@@ -55,10 +49,7 @@ export function claims(spec: ServiceSpec | null, passage: Passage): boolean {
   return passage.entrance === "port" && portLike(spec?.endpoint?.ports, passage.port) !== undefined;
 }
 
-/**
- * Whether `spec` publishes the port as the source service did: in ingress mode, on the same addresses. Otherwise the
- * source would keep the port open on addresses where it is meant to be closed.
- */
+/** Whether `spec` publishes a port as the giver did. One that is to be closed to some addresses must not stay open to them. */
 export function publishesAlike(spec: ServiceSpec | null, passage: Passage): boolean {
   if (passage.entrance !== "port") return true;
   const port = portLike(spec?.endpoint?.ports, passage.port);
@@ -69,8 +60,8 @@ export function publishesAlike(spec: ServiceSpec | null, passage: Passage): bool
 }
 
 /**
- * Whether a task of the source service can answer the clients of the site or port, and may stay on its node. A process
- * does not qualify for a port: it may listen on the node's port itself, which its successor would then find taken.
+ * Whether a task of the giver can answer the passage's clients, and may stay where it is. A process may listen on its
+ * node's port itself, which its successor would then find taken.
  */
 export function carries(task: Task, passage: Passage, node: NodeLookup): boolean {
   if (!isRunning(task) || !isWanted(task) || isVacated(node(task.nodeId))) return false;

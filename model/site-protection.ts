@@ -1,8 +1,4 @@
-/**
- * Keeps sites from losing their protection, which is a password or an IP allowlist, by accident. A site at a path
- * inherits the protections that it lacks from the sites above it. A protection ends only when a user removes it
- * explicitly, never as a side effect of a rollback, rename or removal.
- */
+/** The passwords and ranges of sites. A path inherits those that it lacks from the sites above it. Only a user ends one, by name. */
 import { STACK_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
@@ -21,7 +17,7 @@ import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
 import { removedServices, sitesOf } from "./sites.ts";
 
-/** The kinds of protection, named like their options: a password, and an IP allowlist. */
+/** By the names of their options. */
 const KINDS = ["password", "allow"] as const;
 type Kind = (typeof KINDS)[number];
 
@@ -39,7 +35,7 @@ export const isProtected = (spec: ServiceSpec | null): boolean =>
 
 export const urlOf = ({ name, path }: Site): string => name + path;
 
-/** The URL of the site and those of all its parent paths, the nearest first. */
+/** The site and all that could be above it, the nearest first. */
 export function urlsAbove({ name, path }: Site): readonly string[] {
   const parts = (name + path).split("/");
   return parts.map((_, less) => parts.slice(0, parts.length - less).join("/"));
@@ -55,7 +51,7 @@ export function protectorOf(site: Site, claims: ByUrl, kind: Kind): Claim | unde
   return candidates.find(({ spec }) => has(spec, kind));
 }
 
-/** `earlier` with the password and the allowlist of `present`, where it has none of its own. */
+/** `earlier` with the password and the ranges of `present`, unless it has its own. */
 function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): ServiceSpec {
   const [https, now] = [earlier.https, present?.https];
   if (!https || !now || !isProtected(present)) return earlier;
@@ -66,13 +62,10 @@ function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): Se
 
 const hasSites = (spec: ServiceSpec | null): boolean => Boolean(spec?.https?.sites.length);
 
-/** How many changes that dropped protected sites a service remembers. A stack's record has the same limit. */
+/** Of the changes in which sites were given up, a service and a stack's record each remember this many. */
 export const FORMER_SITES_MAX = 20;
 
-/**
- * `Service.former_sites` once the service has the spec `next`: adds the protected sites that `next` drops, so that
- * another service cannot take them over unprotected.
- */
+/** `Service.former_sites` once the service has the spec `next`. */
 export function formerSitesAfter(service: Service, next: ServiceSpec): readonly FormerSites[] {
   const { spec, meta, formerSites } = service;
   const kept = new Set(sitesOf(next).map(urlOf));
@@ -95,9 +88,8 @@ export function formerSitesAfter(service: Service, next: ServiceSpec): readonly 
 }
 
 /**
- * The fields to store for a rollback to `earlier`. If that spec has sites, they keep the present protection. If it has
- * no sites, the protection is recorded in `endedProtection`: the user has not removed it, and will expect it when a
- * site returns.
+ * What a rollback to `earlier` stores. Its sites keep the present protection. If it has none, the protection is noted beside the
+ * spec, because its user has not ended it, and will expect it when the site returns.
  */
 export function rollbackTo(
   earlier: ServiceSpec,
@@ -112,26 +104,17 @@ export function rollbackTo(
   return { spec: earlier, endedProtection: ended, formerSites };
 }
 
-/**
- * `Service.ended_protection`, the protection that a rollback took away together with the sites, after an update to
- * `spec`. It is cleared once the service has sites again.
- */
+/** `Service.ended_protection` after an update to `spec`. */
 export function endedProtectionAfter(service: Service, spec: ServiceSpec): Https | null {
   return hasSites(spec) ? null : service.endedProtection;
 }
 
-/**
- * The spec that a stack's record keeps for a removed service. It includes any protection that a rollback took away, so
- * that a later deployment that gives the service a site finds it.
- */
+/** What is remembered of a removed service. A deployment that gives it a site again finds its ended protection there. */
 export function rememberedSpec({ spec, endedProtection }: Service): ServiceSpec | null {
   return spec && endedProtection ? { ...spec, https: { ...endedProtection, sites: [] } } : spec;
 }
 
-/**
- * The `endedProtection` of a new service without sites: the protection in the stack's record of a removed service with
- * the same name and owner. The record forgets that service once it is created again.
- */
+/** The ended protection that a new service without sites takes over from its removed self, whose spec the record then forgets. */
 export function endedProtectionOf({ spec }: Service, stack: Stack | undefined): Https | null {
   const isItself = (one: ServiceSpec): boolean =>
     nameOf({ spec: one }) === nameOf({ spec }) && ownerOf(one) === ownerOf(spec);
@@ -141,7 +124,7 @@ export function endedProtectionOf({ spec }: Service, stack: Stack | undefined): 
     : null;
 }
 
-/** The protections of a spec, formatted as command-line options. */
+/** The protections of `above`, as options of a command. */
 function optionsOf(
   { spec }: Pick<Claim, "spec">,
   flag: string,
@@ -187,10 +170,7 @@ interface Stored {
   readonly stack: { all(): Iterable<Stack> };
 }
 
-/**
- * The sites that the source services of open handovers still serve. They are listed without protection: theirs ends
- * with the handover, so no path may rely on it.
- */
+/** The sites that former services still serve. Their own protection ends soon, so no path may rely on it. */
 function handedOver({ handover }: Stored): readonly Claim[] {
   return [...handover.all()].flatMap(({ passages, annotations }) =>
     passages.flatMap((one) =>
@@ -201,10 +181,7 @@ function handedOver({ handover }: Stored): readonly Claim[] {
   );
 }
 
-/**
- * The error for a path that was removed together with the protected site above it, and is deployed again without that
- * site or a protection of its own.
- */
+/** The error for a path that was removed together with the protected site above it, and comes back alone. */
 function returnsAlone(
   { stack }: Stored,
   paths: readonly Claim[],
@@ -228,9 +205,9 @@ function returnsAlone(
 }
 
 /**
- * Refuses a new site of `next` that lacks a protection which a rollback took away, either from this service or from
- * another service of its owner at the same URL. If that other service was removed and created again, its former sites
- * are unknown, so every new site in its stack needs the protection.
+ * Refuses a new site of `next` without a protection that a rollback has ended. That is a protection which this service had, or
+ * which another service of its owner had for the same site. If that other service was removed and created again, it no longer
+ * knows its sites, so every new site in its stack needs its protection.
  */
 function returnsOpen({ service }: Stored, next: Service, changes: Changes): SwarmError | undefined {
   const had = new Set(sitesOf(service.get(next.id)?.spec ?? null).map(urlOf));
@@ -255,19 +232,16 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
   return undefined;
 }
 
-/** A site that another service had, with that service's last version in the store. */
+/** A claim of another service, with that service's last version in the store. */
 interface FormerClaim extends Site {
   readonly spec: ServiceSpec;
   readonly version: number;
 }
 
-/** The version of a site that its service has until this very change, and so is later than all others. */
+/** The version of a claim that lasts until the change, and so is later than all others. */
 const UNTIL_NOW = Number.MAX_SAFE_INTEGER;
 
-/**
- * The services that had each URL before `next`, the latest first: the other services of this change, then those that
- * were removed or dropped the site. For a team's service, only services of the same team count.
- */
+/** Who has had each URL before `next`, the latest first: the other services of the change, and then those that were removed or gave it up. A team is bound only by its own. */
 function formerClaims(
   { service, stack }: Stored,
   next: Service,
@@ -278,7 +252,7 @@ function formerClaims(
     return spec ? { spec, version: UNTIL_NOW } : [];
   });
   const owner = ownerOf(next.spec);
-  // Sites that `next` itself dropped do not count, because editing a service may remove its own protection.
+  // What `next` itself gave up does not count, because an edit of a service may end its own protection.
   const givenUp = [
     ...[...service.all()].flatMap(({ spec, formerSites }) =>
       formerSites.map((one) => ({ ...one, annotations: spec?.annotations })),
@@ -305,7 +279,7 @@ function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): Sw
     last.version === UNTIL_NOW
       ? `that it has at service ${nameOf(last)}. If it is to be open, first end that there, in a deployment of its own`
       : `that it had ${stack === "" ? `at service ${nameOf(last)}` : `in stack ${stack}`}`;
-  // Show the former values only for the same owner: the caller may not be allowed to read another team's settings.
+  // The caller may not be allowed to read a team's settings.
   const advice =
     ownerOf(last.spec) === ownerOf(site.spec)
       ? giveAgain(site, last, lacking)
@@ -316,9 +290,8 @@ function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): Sw
 }
 
 /**
- * Refuses a new site of `next` that lacks the protection that its URL had at another service. That service may drop the
- * site in the same change, may have dropped it earlier, or may have been removed, as when a project's folder is
- * renamed.
+ * Refuses a new site of `next` without the protection that it had at another service: one that gives it up in the same change or
+ * did so earlier, or one that was removed, as before a folder was renamed.
  */
 function returnsElsewhere(
   stored: Stored,
@@ -326,8 +299,7 @@ function returnsElsewhere(
   changes: Changes,
   plannedStack: string | undefined,
 ): SwarmError | undefined {
-  // 1. Find the sites that are new to `next`. A URL that another service keeps is a conflict, which another check
-  // refuses.
+  // 1. The sites that are new to it. One that stays with another service is refused elsewhere.
   const urlsOf = (services: Iterable<Pick<Service, "spec">>): readonly string[] =>
     claimsOf(services).map(urlOf);
   const untouchedAt = ({ name }: Site): readonly Service[] =>
@@ -338,26 +310,24 @@ function returnsElsewhere(
     (site) => site.port !== 0 && ![...had, ...urlsOf(untouchedAt(site))].includes(urlOf(site)),
   );
   if (added.length === 0) return undefined;
-  // 2. Find the service that had each URL last.
+  // 2. Who had each URL last.
   const claims = formerClaims(stored, next, changes);
   const written = [...changes.values()].flatMap((one) => one ?? []);
   const previous = urlsOf([{ spec: previousSpec }]);
   for (const site of added) {
-    // Only one service has a URL at a time. If `next` had it until its last update, it was already checked against the
-    // services that had it before then.
+    // Only one service has a URL at a time. So if this one had it until its last update, it has been checked against the earlier ones.
     const checkedUntil = previous.includes(urlOf(site)) ? (specVersion?.index ?? 0) : 0;
-    // 3. Check the URL, and the sites above it that are gone, whose protection it inherited. Sites that are still
-    // served pass on their present protection. A site that `next` itself drops does not count, because editing a
-    // service may remove its own protection.
+    // 3. A path also had the protection of the sites above it. Those that are still served pass on their present one.
+    // One that `next` itself gives up does not count, because an edit of a service may end its own protection.
     const after = groupBy(claimsOf([...written, ...untouchedAt(site)]), urlOf);
     const isGone = (url: string): boolean => !after.has(url) && !had.includes(url);
     for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || isGone(one))) {
       const [last] = claims.get(url) ?? [];
       if (!last || (url === urlOf(site) && last.version < checkedUntil)) continue;
-      // The stack's planner has already carried this service's protection over, unless the user removed it.
+      // A plan gives a returning or replaced service its own protection, unless its user has ended that.
       if (labelOf(last.spec, STACK_LABEL) === plannedStack && nameOf(last) === nameOf(next))
         continue;
-      // 4. Any protection of the service's own is accepted. An inherited one must equal the former one.
+      // 4. Any protection of its own will do, but an inherited one only if it is the same.
       const isKept = (kind: Kind): boolean =>
         has(next.spec, kind) ||
         valueOf(protectorOf(site, after, kind)?.spec ?? null, kind) === valueOf(last.spec, kind);
@@ -373,8 +343,7 @@ type Changes = ReadonlyMap<string, Service | null>;
 
 /** The error for a change after which a site lacks a protection that it has inherited; undefined if none does. */
 function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefined {
-  // 1. Collect the sites on all host names that the change touches, before and after it. Paths inherit only within one
-  // host name.
+  // 1. All claims on the names that the change touches, before and after it. Paths inherit only within one name.
   const changed = [...changes.keys()].flatMap((id) => stored.service.get(id) ?? []);
   const written = [...changes.values()].flatMap((service) => service ?? []);
   const names = new Set(claimsOf([...changed, ...written]).map(({ name }) => name));
@@ -384,8 +353,8 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
   const given = handedOver(stored);
   const before = groupBy([...claimsOf(holders), ...given], urlOf);
   const after = groupBy([...claimsOf(remaining), ...given], urlOf);
-  // 2. Pair each site as it was with the site as it will be. A site either stays at its URL, whichever service has it
-  // then, or its service drops it for a new URL, which counts as a move.
+  // 2. Pairs of a site as it was, and as it will be. A site either stays at its URL, whichever service has it then,
+  // or its service gives it up for a new URL, which counts as a move.
   const staying = [...after].flatMap(([url, [site]]) =>
     names.has(site.name)
       ? (before
@@ -400,8 +369,7 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
     const reached = next.filter((site) => site.port !== 0 && !before.has(urlOf(site)));
     return left.flatMap((was) => reached.map((site) => [was, site] as const));
   });
-  // 3. The new site must have or inherit each protection that the old one inherited. A site's own protection is not
-  // checked, because its user may remove that.
+  // 3. What the old site has inherited, the new one must have or inherit. Its own protection is for its user to end.
   for (const [was, site] of [...staying, ...moving])
     for (const kind of KINDS) {
       const above = protectorOf(was, before, kind);
@@ -414,8 +382,7 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
 }
 
 /**
- * The error for a change that would remove a site's protection without the user having asked for that; undefined if it
- * removes none.
+ * The error for a change that would take a protection from a site without its user having named it; undefined if it takes none.
  * @param plannedStack the stack whose planner has made the change
  */
 export function lostProtection(

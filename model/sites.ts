@@ -16,13 +16,13 @@ import { allOf } from "./workload.ts";
 /** In the proxy's tasks: a file for each name, with its chain and key. */
 export const CERTIFICATES_DIR = "/run/skep-certificates";
 
-/** How long a proxy may still send requests to a task after its node has stopped routing new connections to it. */
+/** For how long a proxy may still send requests to a task that its node has taken out of the rotation. */
 export const PROXY_LAG_MS = 1_000;
 
 /** The logger under which Caddy writes requests. */
 export const ACCESS_LOGGER = "http.log.access";
 
-/** The name of the access logger for the sites of one service. */
+/** That for the sites of one service. */
 export function loggerOf(serviceId: string): string {
   return `${ACCESS_LOGGER}.${serviceId}`;
 }
@@ -52,10 +52,7 @@ export function siteSecretNames(spec: ServiceSpec | null): readonly string[] {
   return [password, mountedCertificate(spec) ? "" : certificate].filter(Boolean);
 }
 
-/**
- * The ids of the secrets with the password and the certificate of a service's sites. The control API sets them when it
- * resolves the names.
- */
+/** Their ids, once control has looked them up. */
 export function siteSecretIds(https: Https | null | undefined): readonly string[] {
   return https ? [https.passwordId, https.certificateId].filter(Boolean) : [];
 }
@@ -76,7 +73,7 @@ export interface RemovedService {
   readonly version: number;
 }
 
-/** The removed services that the records of `stacks` remember, the latest first. */
+/** Those of all stacks, the latest first. */
 export function removedServices(stacks: Iterable<Stack>): readonly RemovedService[] {
   const all = [...stacks].flatMap(({ removed, removedVersions }) =>
     removed.map((spec) => ({ spec, version: removedVersions[nameOf({ spec })] ?? 0 })),
@@ -95,9 +92,8 @@ export function overlapping(
 }
 
 /**
- * A new site of the service at a host name that a service of another owner uses. The store refuses that, also in a
- * rollback. Sites that the service already has do not count, so that an admin can assign the services of a host name to
- * a team one after the other.
+ * A site that the service does not have yet, at a name that another owner's service has. The store refuses that, also in a
+ * rollback. Sites that it has do not count, so that an admin can give the services of a name to a team one after the other.
  */
 export function foreignSite(
   { id, spec }: Pick<Service, "id" | "spec">,
@@ -123,7 +119,7 @@ export function isBehindProxy(task: TaskSpec | null): boolean {
   return task?.networks.some(({ forSites }) => forSites) ?? false;
 }
 
-/** The task spec without the proxy's network and the readiness probe that were added for its sites. */
+/** The task as its user has specified it. */
 export function withoutSiteParts(task: TaskSpec | null): TaskSpec | null {
   if (!task || (!isBehindProxy(task) && !task.readiness?.forSites)) return task;
   const networks = task.networks.filter(({ forSites }) => !forSites);

@@ -64,7 +64,7 @@ export function fileVolumesOf(task: Task): readonly string[] {
   return fileVolumeNames(task).filter((name) => reported.includes(name));
 }
 
-/** Those that the records should include, but do not yet. A provisional replacement counts once it has taken over, or never will. */
+/** Those that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
 export function unrecordedFileVolumes(task: Task): readonly string[] {
   const names = fileVolumesOf(task);
   if (names.length === 0 || (isProvisional(task) && isWanted(task))) return NONE;

@@ -64,7 +64,7 @@ export function hasImageVolumes(task: Task): boolean {
   return imageVolumesOf(task).length > 0;
 }
 
-/** The task's image volumes that the records should include, but do not yet. A provisional replacement counts once it has taken over, or never will. */
+/** The task's image volumes that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
 export function unrecordedImageVolumes(task: Task): readonly string[] {
   const names = imageVolumesOf(task);
   if (names.length === 0 || (isProvisional(task) && isWanted(task))) return NONE;

@@ -18,7 +18,7 @@ export function remembersNodes(service: Service | undefined): boolean {
 /** The node with the slot's data after `task`; empty if the task does not show it. */
 function nodeWithData(task: Task, sticky: boolean): string {
   const { nodeId, volumeNodeId, status, spec, origin } = task;
-  // A provisional replacement that has not taken over may never do so.
+  // A provisional replacement for a task on an unreachable node does not count, since it may never take over.
   if (isProvisional(task)) return "";
   if (sticky) {
     const isUnused = status?.state === TaskState.REJECTED && !status.container;

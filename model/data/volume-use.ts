@@ -20,7 +20,7 @@ export function hasLeftInVain(task: Task): boolean {
   return task.status?.neverRan === true && !isBoundHere && leftVolumesOf(task) !== null;
 }
 
-/** What the records should include by now. A provisional replacement counts only once it has taken over, or never will. */
+/** What the records should include by now. A stand-in counts only once it has taken over, or never will. */
 export function volumeUseOf(task: Task): VolumeUse {
   if (task.nodeId === "" || volumeSources(task.spec).length === 0) return VolumeUse.NONE;
   if (hasEnded(task)) return VolumeUse.ENDED;

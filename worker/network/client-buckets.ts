@@ -10,19 +10,19 @@ export const BUCKETS = 512;
 export const BUCKET_SEED = 0x5357;
 
 /**
- * Assigns each bucket to one of `turns` by rendezvous hashing, so every node computes the same assignment regardless of
+ * Assigns each bucket to one of `entries` by rendezvous hashing, so every node computes the same assignment regardless of
  * task order. A new task takes some buckets from each other task, and a removed task's buckets are spread over the
  * others. No other buckets move.
- * @param idOf the turn's task; a task with several turns gets more buckets
+ * @param idOf the entry's task; a task that is listed several times gets more buckets
  */
-export function assignBuckets<T>(turns: readonly T[], idOf: (turn: T) => string): readonly T[] {
+export function assignBuckets<T>(entries: readonly T[], idOf: (entry: T) => string): readonly T[] {
   const counts = new Map<string, number>();
-  const candidates = turns.map((turn) => {
-    const id = idOf(turn);
+  const candidates = entries.map((entry) => {
+    const id = idOf(entry);
     const count = counts.get(id) ?? 0;
     counts.set(id, count + 1);
     const name = `${id} ${count}`;
-    return { turn, name, seed: hashText(name) };
+    return { entry, name, seed: hashText(name) };
   });
   // Tie-breaker for equal hashes.
   candidates.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -37,7 +37,7 @@ export function assignBuckets<T>(turns: readonly T[], idOf: (turn: T) => string)
       highest = value;
       best = candidate;
     }
-    return best.turn;
+    return best.entry;
   });
 }
 
