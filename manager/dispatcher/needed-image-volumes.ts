@@ -34,9 +34,8 @@ function mountsOf({ spec }: Task): readonly Mount[] {
 }
 
 /**
- * The mount targets of the named volumes on which the task's replica has started before, also in a service that was
- * removed since. A mere claim on a volume does not count: after `swarm run`, the volume has only the files that the
- * engine copied from the image.
+ * The targets of the named volumes that the task's replica has run on, also in a service that was removed since. A claim ahead
+ * of the first start does not count: the engine fills a new volume from the image, also below the image's own volumes.
  */
 function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
   const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
@@ -45,7 +44,8 @@ function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
   const replica = replicaOfTask(task);
   const claimed = [...volumes.claimedBy(replica)]
     .filter(
-      (copy) => copy.nodeId === task.nodeId && copy.startedReplicas.includes(replicaKey(replica)),
+      (copy) =>
+        copy.nodeId === task.nodeId && !copy.unstartedReplicas.includes(replicaKey(replica)),
     )
     .map(({ name }) => name);
   return named
