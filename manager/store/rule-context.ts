@@ -94,7 +94,7 @@ export function ruleContextOf(
     isGivenUp: (nodeId, spec) =>
       isGivenUp(node(nodeId), { service, spec, hasImageData: hasImageData(nodeId) }, graces),
     volumes: volumeLookupOf(view),
-    held: "",
+    dependencyWait: "",
     isDelayed: () => false,
     available: () => {
       available ??= availableSlots(service, running().filter(isConfirmed), node);
