@@ -59,7 +59,7 @@ describe("a planner that stops a running task", () => {
     assert.deepEqual(filesWith(/cause: "loss"/), plans("stops"));
     assert.deepEqual(
       filesWith(/import \{[^}]*\bgiveUp\b[^}]*\} from "\.\/stops\.ts"/),
-      plans("global", "job-runs", "replicated", "restarts", "provisional-replacements", "stopped"),
+      plans("global", "job-runs", "provisional-replacements", "replicated", "restarts", "stopped"),
     );
     // Rejections and holds are not checked by a permit, so each new place needs a review.
     assert.deepEqual(
