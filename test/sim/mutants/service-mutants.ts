@@ -114,7 +114,7 @@ export const SERVICE_MUTANTS: readonly Mutant[] = [
     ["older-snapshot-wins", "snapshots", "a snapshot of its own replaces a newer received one"],
     [
       "../test/fakes/memory-log-store.ts",
-      "write.snapshot && write.snapshot.index > disk.snapshot.index",
+      "write.snapshot && write.snapshot.index >= disk.snapshot.index",
       "write.snapshot",
     ],
   ),
