@@ -28,7 +28,7 @@ function nodeWithData(task: Task, sticky: boolean): string {
   return hasStarted(task) ? nodeId : volumeNodeId || (origin?.leftVolumes?.nodeId ?? "");
 }
 
-/** The latest task of a slot that shows where its data is, and that node. It may have been removed. */
+/** The latest task of a slot that shows where the slot's data is, and that node, which may have been removed. */
 export function lastWithData(
   service: Service | undefined,
   tasks: readonly Task[],

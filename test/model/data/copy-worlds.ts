@@ -13,8 +13,8 @@ import {
   noteRestored,
   noteRestoredFor,
   noteSwitched,
-  noteWithdrawn,
-} from "../../../manager/volumes/records/handover.ts";
+  noteRecoveryTarget,
+} from "../../../manager/volumes/records/operation-records.ts";
 import { noteReport, rejoined } from "../../../manager/volumes/records/node-report.ts";
 import { RestoredRecords } from "../../../manager/volumes/records/restored-records.ts";
 import { noteUse } from "../../../manager/volumes/records/task-use.ts";
@@ -275,7 +275,7 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
     (stage) => noteRestoredFor(stage.tx, stage.place(0), { service: "shop_db", slot: 1 }, "shop"),
   ],
   recovery: [
-    (stage) => noteWithdrawn(stage.tx, stage.place(0), "first"),
+    (stage) => noteRecoveryTarget(stage.tx, stage.place(0), "first"),
     (stage) => handOn(stage, State.SUPERSEDED, true),
     (stage) => {
       const used = [stage.copy(2) ?? []]
