@@ -92,7 +92,10 @@ export function isStranded(task: Task): boolean {
   return (task.origin?.movedTaskId ?? "") !== "" && stateOf(task) < TaskState.ASSIGNED;
 }
 
-/** Whether the node has registered at some time. A manager has a description before that, with only `storable`. */
+/**
+ * Whether the node's agent has ever registered. Checks the hostname, because a manager has a description with only
+ * `storable` before that.
+ */
 export function hasRegistered(node: Node | undefined): boolean {
   return Boolean(node?.description?.hostname);
 }
@@ -134,8 +137,8 @@ export function hostnameOf(id: string, node: NodeLookup): string {
   return node(id)?.description?.hostname || id;
 }
 
-/** Whether the task is a stand-in: it replaces a task on a lost node only if it runs before that node is back. */
-export function isStandIn({ origin }: Task): boolean {
+/** Whether the task is a provisional replacement: it replaces a task on a lost node only if it runs before that node is back. */
+export function isProvisional({ origin }: Task): boolean {
   return Boolean(origin?.standsInFor);
 }
 

@@ -1,8 +1,11 @@
 import { TaskState, type Task } from "../proto/generated.ts";
-import { isBlocked, isHeld } from "./replacement-phase.ts";
+import { isBlocked, waitsForDependency } from "./replacement-phase.ts";
 import { stateOf } from "./task-state.ts";
 
-/** In place of a refusing filter: a node will have room when the tasks that are stopping there have ended. */
+/**
+ * The wait reason of a task that has preempted others, and gets their room when they have stopped. Stored in place of
+ * the name of a refusing filter.
+ */
 export const PREEMPTION = "preemption";
 
 /** Why a task may wait, besides the filters of the scheduler. */
@@ -28,7 +31,7 @@ export function waitReason(task: Task): string | undefined {
   const isRefused = state === TaskState.PENDING && status?.err !== "";
   if (origin?.waitsFor) return "stop-rule";
   if (desiredState === TaskState.READY && !isRefused) {
-    if (isHeld(task)) return "dependency";
+    if (waitsForDependency(task)) return "dependency";
     if (origin?.notBeforeMs) return "restart-delay";
   }
   if (state >= TaskState.ASSIGNED) return undefined;

@@ -13,7 +13,7 @@ import type {
   VolumeCopy,
   VolumeName,
 } from "../../proto/generated.ts";
-import { isStandIn, isWanted } from "../task-state.ts";
+import { isProvisional, isWanted } from "../task-state.ts";
 import { workloadOf } from "../workload.ts";
 import { volumeRuntime, volumesOf } from "./volume-mounts.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
@@ -70,7 +70,7 @@ export function hasImageVolumes(task: Task): boolean {
  */
 export function unrecordedImageVolumes(task: Task): readonly string[] {
   const names = imageVolumesOf(task);
-  if (names.length === 0 || (isStandIn(task) && isWanted(task))) return NONE;
+  if (names.length === 0 || (isProvisional(task) && isWanted(task))) return NONE;
   return names.filter((name) => !task.recordedImageVolumes.includes(name));
 }
 

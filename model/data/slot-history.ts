@@ -4,7 +4,7 @@
  */
 import { newestOf } from "../newest-task.ts";
 import { hasLocalVolume } from "./task-storage.ts";
-import { isStandIn } from "../task-state.ts";
+import { isProvisional } from "../task-state.ts";
 import { isSticky } from "./volume-policy.ts";
 import { hasStarted } from "./volume-use.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
@@ -19,7 +19,7 @@ export function remembersNodes(service: Service | undefined): boolean {
 function nodeWithData(task: Task, sticky: boolean): string {
   const { nodeId, volumeNodeId, status, spec, origin } = task;
   // A provisional replacement for a task on an unreachable node does not count, since it may never take over.
-  if (isStandIn(task)) return "";
+  if (isProvisional(task)) return "";
   if (sticky) {
     const isUnused = status?.state === TaskState.REJECTED && !status.container;
     return isUnused ? volumeNodeId : nodeId || volumeNodeId;

@@ -28,7 +28,7 @@ import { isUpdating, updateOptions, type UpdateOptions } from "../../../model/up
 export const MOVE_PLACE_WAIT_MS = 60_000;
 
 /** How long a move waits for the dependencies of its service, counted from the request. */
-export const MOVE_HELD_WAIT_MS = 60_000;
+export const MOVE_DEPENDENCY_WAIT_MS = 60_000;
 
 /**
  * Moves running tasks to the nodes that `task.move` names, start-first: creates the successor for that node, and
@@ -47,7 +47,7 @@ export function planMoves(
   if (moving.length === 0) return;
   const options = updateOptions(ctx.service);
   const waiting = moving.filter((slot) => !draft.full && !follow(ctx, slot, options, draft));
-  const isBusy = isUpdating(ctx.service) || ctx.held !== "";
+  const isBusy = isUpdating(ctx.service) || ctx.dependencyWait !== "";
   let free = isBusy ? 0 : options.parallelism - underWay(ctx, slots.all, options, draft);
   for (const slot of waiting.sort((a, b) => a.slot - b.slot)) {
     if (draft.full) return;
@@ -95,7 +95,7 @@ function follow(
     draft.wake(until);
     return true;
   }
-  // A successor that runs is not ready, so the rule has nothing to keep.
+  // The successor is overdue, so end it. Even if it runs it is not ready, so stopping it costs no availability.
   if (!stop(ctx, slot, { cause: "update", task: successor }, draft)) return true;
   refuse(slot, task, errorOf(successor, "its successor did not run in time"), draft);
   return true;
@@ -130,8 +130,8 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
       origin?.movedTaskId === task.id && origin.moveRequestedAtMs === task.move?.requestedAtMs,
   );
   if (failed) return errorOf(failed, "its successor ended");
-  const verdict = decide(ctx, { kind: "stop", cause: "rebalance", task });
-  if (!verdict.isAllowed && verdict.rule === "one-writer") return verdict.reason;
+  const decision = decide(ctx, { kind: "stop", cause: "rebalance", task });
+  if (!decision.isAllowed && decision.rule === "one-writer") return decision.reason;
   const target = ctx.node(task.move?.nodeId ?? "");
   if (isLost(target)) return "the other node is down";
   if (isShuttingDown(target)) return "the other node shuts down";
@@ -143,12 +143,12 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
 
 /**
  * Why the dependencies of the service prevent the move: a successor may not start while they are not met. Empty
- * during {@link MOVE_HELD_WAIT_MS}, as they may be met again soon.
+ * during {@link MOVE_DEPENDENCY_WAIT_MS}, as they may be met again soon.
  */
 function unmetDependency(ctx: ServiceContext, task: Task, draft: Draft): string {
-  if (ctx.held === "") return "";
-  const until = ctx.timeline.deadline(task.move?.requestedAtMs ?? 0, MOVE_HELD_WAIT_MS);
-  if (ctx.now >= until) return ctx.held;
+  if (ctx.dependencyWait === "") return "";
+  const until = ctx.timeline.deadline(task.move?.requestedAtMs ?? 0, MOVE_DEPENDENCY_WAIT_MS);
+  if (ctx.now >= until) return ctx.dependencyWait;
   draft.wake(until);
   return "";
 }

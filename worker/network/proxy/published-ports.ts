@@ -15,7 +15,7 @@ import { assignBuckets } from "../client-buckets.ts";
 import { headerOf, isSticky, leadsToOwnOnly } from "../client-policy.ts";
 import type { Overlay } from "../overlays.ts";
 import { addressFinder, type NodeInterfaces } from "../port-addresses.ts";
-import { turnsOf } from "../turns.ts";
+import { weightedTasks } from "../weighted-tasks.ts";
 
 /** Address of a task for the connections to a published port. */
 export interface Target {
@@ -45,7 +45,7 @@ export interface PublishedPort {
   readonly header: ClientPolicyProxyProtocol;
   /**
    * Whether the client's address decides: there is a target for each of its buckets (client-buckets.ts). Otherwise
-   * the targets get connections in turn, and each may have several turns.
+   * the targets get connections in turn, and one with a higher weight is listed several times.
    */
   readonly isSticky: boolean;
   /** Clients wait while there is no target. */
@@ -77,7 +77,7 @@ export function publishedPorts(
   for (const service of ingress.services.values()) {
     const { serviceId, ports: published } = service;
     const isOwnOnly = leadsToOwnOnly(service);
-    const tasks = turnsOf(service, serving.get(serviceId) ?? []).filter(
+    const tasks = weightedTasks(service, serving.get(serviceId) ?? []).filter(
       (task) => !isOwnOnly || task.nodeId === nodeId,
     );
     for (const config of published) {
@@ -89,7 +89,7 @@ export function publishedPorts(
       // Its program listened on the published port itself. If this node now serves the port, the program has ended.
       const hasEnded = (task: OverlayTask): boolean =>
         task.nodeId === nodeId && task.nodePorts.some(isPublished);
-      const isStandIn = tasks.some(hasEnded);
+      const isProvisional = tasks.some(hasEnded);
       for (const task of tasks) {
         const own = task.nodePorts.find(
           (one) => one.protocol === protocol && one.targetPort === targetPort,
@@ -108,7 +108,7 @@ export function publishedPorts(
         // The proxy does not encrypt, so it may then forward only within this machine.
         if (mustEncrypt && !isHere && !isLoopback(node.underlay)) continue;
         const at = own?.publishedPort ?? port;
-        const mayReturn = isStandIn && at === port;
+        const mayReturn = isProvisional && at === port;
         const isCountedThere = own === undefined;
         const { taskId } = task;
         const host = own?.hostAddresses[0] ?? node.underlay;

@@ -2,31 +2,31 @@ import { decidedBy } from "../store/asker.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { AddressBook, holdingNow, type Holding } from "./address-book.ts";
+import { Allocations, holdingNow, type Holding } from "./allocations.ts";
 
-/** The address book, kept in step with the allocator's transactions. */
-export class Ledger {
+/** The allocated addresses, kept in step with the allocator's transactions. */
+export class AllocationCache {
   readonly #store: Store;
-  #book = new AddressBook();
-  /** Holdings recorded in the address book whose transaction is not committed yet. */
+  #allocations = new Allocations();
+  /** Holdings recorded in the allocations whose transaction is not committed yet. */
   readonly #drafts = new Set<Holding>();
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  get book(): AddressBook {
-    return this.#book;
+  get allocations(): Allocations {
+    return this.#allocations;
   }
 
   init(view: StoreView): void {
-    this.#book = AddressBook.of(view);
+    this.#allocations = Allocations.of(view);
   }
 
   /** Records what an object will hold once the current transaction is committed. */
   draft(holding: Holding): void {
     this.#drafts.add(holding);
-    this.#book.put(holding);
+    this.#allocations.put(holding);
   }
 
   /** Like `store.update`, but discards the drafts of `build` before each retry and when the update fails. */
@@ -47,7 +47,7 @@ export class Ledger {
   }
 
   #dropDrafts(view: StoreView): void {
-    for (const { owner } of this.#drafts) this.#book.put(holdingNow(owner, view));
+    for (const { owner } of this.#drafts) this.#allocations.put(holdingNow(owner, view));
     this.#drafts.clear();
   }
 }

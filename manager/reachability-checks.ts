@@ -21,17 +21,20 @@ export interface FollowerLink {
   close(): void;
 }
 
-export interface RollCallModules extends Pick<DispatcherModules, "clock" | "log" | "store"> {
+export interface ReachabilityCheckModules extends Pick<
+  DispatcherModules,
+  "clock" | "log" | "store"
+> {
   readonly raft: Pick<RaftNode, "status" | "transferLeadership">;
   /** Undefined while this manager does not lead. */
-  readonly health: () => Pick<NodeHealth, "doubtful" | "heard"> | undefined;
+  readonly health: () => Pick<NodeHealth, "suspects" | "heard"> | undefined;
   readonly connect: (addr: string) => FollowerLink;
 }
 
 /** Whether more than a third of the nodes reach only that follower. It must also reach more in all, so handovers come to an end. */
 function isBetter(
   { heardNodeIds, nodeCount }: ReportResponse,
-  { store }: RollCallModules,
+  { store }: ReachabilityCheckModules,
 ): boolean {
   const { node } = store.view;
   const cutOff = heardNodeIds.filter((id) => node.get(id)?.status?.message === CUT_OFF_MESSAGE);
@@ -40,7 +43,10 @@ function isBetter(
   return 2 * cutOff.length > ready.length && nodeCount > ready.length;
 }
 
-export async function runRollCalls(modules: RollCallModules, signal: AbortSignal): Promise<void> {
+export async function runReachabilityChecks(
+  modules: ReachabilityCheckModules,
+  signal: AbortSignal,
+): Promise<void> {
   const { clock, log, raft, health, connect } = modules;
   const scope = new Scope(signal);
   let handedOverAtMs = -Infinity;
@@ -76,7 +82,7 @@ export async function runRollCalls(modules: RollCallModules, signal: AbortSignal
   scope.run(async (inner) => {
     for (let round = 1; ; round++) {
       await sleep(clock, ROUND_MS.pause, inner);
-      const nodeIds = health()?.doubtful(round % ROUNDS_PER_FULL_ROUND === 0) ?? [];
+      const nodeIds = health()?.suspects(round % ROUNDS_PER_FULL_ROUND === 0) ?? [];
       if (nodeIds.length === 0) {
         if (openCalls === 0) closeLinks();
         continue;
