@@ -4,7 +4,7 @@ import { registryAt } from "../../contract/api/image.ts";
 import type { RegistryLogin, StackRequest } from "../../contract/api/stack-types.ts";
 import { checkServiceCount } from "../../contract/stack-changes.ts";
 import { invalid } from "../../lib/errors.ts";
-import { dataWishes } from "../../manager/stacks/planner/answers.ts";
+import { dataChoices } from "../../manager/stacks/planner/answers.ts";
 import type { Deployment } from "../../manager/stacks/planner/deployment.ts";
 
 export interface StackCall {
@@ -35,7 +35,7 @@ export function readDeployment(
   const { stack, edit } = read();
   // An edit writes only the services that it changes.
   if (!edit?.base) checkServiceCount(name, stack.services.length);
-  const { data, shared = [] } = dataWishes(Object.entries(body.Data));
+  const { data, shared = [] } = dataChoices(Object.entries(body.Data));
   return {
     stack,
     edit,

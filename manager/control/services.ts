@@ -41,7 +41,7 @@ import {
 import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { recordIntent } from "./stacks/intents.ts";
-import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
+import { checkReusedVolumes } from "./stacks/reused-volumes.ts";
 import { noteRemoval, noteScaleToZero } from "./stacks/record.ts";
 import { checkSeparateCopies } from "./stacks/separate-copies.ts";
 import { readStack } from "./stacks/read-stack.ts";
@@ -118,7 +118,7 @@ async function writeOne(
   let notes: readonly string[] = [];
   const write = (tx: Transaction): Service => {
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
-    checkKeptVolumes(tx.view, draft);
+    checkReusedVolumes(tx.view, draft);
     checkHiddenVolumes(tx.view, draft);
     if (!draft.stored) checkSeparateCopies(tx.view, { created: [draft.service] });
     notes = [

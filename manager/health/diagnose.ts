@@ -23,7 +23,7 @@ import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
 import { closedProxyPorts, maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
-import { databaseTwins, stackNotices, unfinishedRequests } from "./stack-checks.ts";
+import { duplicateDatabaseServers, stackNotices, unfinishedRequests } from "./stack-checks.ts";
 import { stateBackups } from "./state-backup-checks.ts";
 import { isUnled, unchecked, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
@@ -69,7 +69,7 @@ const OF_STORE: readonly Check[] = [
   maintenancePages,
   stackNotices,
   unfinishedRequests,
-  databaseTwins,
+  duplicateDatabaseServers,
   images,
   volumes,
   backups,

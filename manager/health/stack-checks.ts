@@ -113,7 +113,7 @@ export const unfinishedRequests: Check = ({ services = [] }) => {
 };
 
 /** Two servers of a database on one directory, even if a user has agreed to that. */
-export const databaseTwins: Check = (facts) => {
+export const duplicateDatabaseServers: Check = (facts) => {
   const { services = [] } = facts;
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
   const isCompose = ({ Spec }: Service): boolean => isInComposeMode(Spec);

@@ -90,7 +90,7 @@ describe("an edit of a project", function () {
         both,
         "--yes --prune --data keep",
         asking({
-          kind: "twin",
+          kind: "duplicate-writer",
           service: "shop_db2",
           other: "shop_db",
           mentions: ["--data shop_dir.data=share"],
@@ -117,7 +117,11 @@ describe("an edit of a project", function () {
         pg("new", "postgres", "network_mode: service:web") + web(),
         pg("new", "postgis/postgis", "command: sh -c 'exec postgres -N 9'"),
       ])
-        await rig.up(first + second, "--yes", asking({ kind: "twin", source: "shop_dir.data" }));
+        await rig.up(
+          first + second,
+          "--yes",
+          asking({ kind: "duplicate-writer", source: "shop_dir.data" }),
+        );
       await rig.up(first + pg("dump", "postgres", "command: pg_dump -h postgres"));
       const twice = first + pg("new", "postgres", "command: postgres -N 9");
       await rig.up(twice, "--prune", 1);
@@ -135,7 +139,7 @@ describe("an edit of a project", function () {
       await rig.up(
         newer("a") + newer("b"),
         "--prune --data leave",
-        asking({ kind: "twin", source: "shop_dir.new" }),
+        asking({ kind: "duplicate-writer", source: "shop_dir.new" }),
       );
     });
 
@@ -172,7 +176,7 @@ describe("an edit of a project", function () {
     it("gives a database no second replica, by any command", async () => {
       const pg = (more = "", source = "rows:") =>
         `  db: { image: postgres, volumes: ["${source}/var/lib/postgresql/data"], ${more} }\nvolumes: { rows: {} }`;
-      const question = asking({ kind: "twin", service: "shop_db", other: "shop_db" });
+      const question = asking({ kind: "duplicate-writer", service: "shop_db", other: "shop_db" });
       const refusal = { reason: "second-writer", name: "shop_rows" } as const;
       await rig.up(pg("scale: 2"), "--yes", question);
       const scaled = labelled('skep.autoscale: "min=1,max=3,cpu=70%"');
@@ -195,7 +199,7 @@ describe("an edit of a project", function () {
       await rig.up(pg("db", "postgres:18"));
       for (const first of ["postgres:18", "postgres", "timescale/timescaledb:2.23.0-pg18"]) {
         const both = pg("db", first) + pg("new", "postgres:18", `${spelled}, command: -N 9`);
-        await rig.up(both, "--yes", asking({ kind: "twin", source: "shop_dir.data" }));
+        await rig.up(both, "--yes", asking({ kind: "duplicate-writer", source: "shop_dir.data" }));
       }
       for (const same of [
         pg("db", "postgres"),
@@ -224,11 +228,15 @@ describe("an edit of a project", function () {
         `  ${name}: { image: ${image}, volumes: ["./data:/var/lib/mysql"], ${more} }\n`;
       await rig.up(my("db", "mysql"));
       const parked = my("db", "mysql", "profiles: [old]") + my("maria", "mariadb");
-      await rig.up(parked, "--yes", asking({ kind: "twin", source: "shop_dir.data" }));
+      await rig.up(parked, "--yes", asking({ kind: "duplicate-writer", source: "shop_dir.data" }));
       const beside = my("db", "mysql") + my("two", "mysql", "command: --datadir=/var/lib/mysql/2");
       await rig.up(beside);
       const same = my("db", "mysql") + my("two", "mysql");
-      await rig.up(same, "--data keep", asking({ kind: "twin", source: "shop_dir.data" }));
+      await rig.up(
+        same,
+        "--data keep",
+        asking({ kind: "duplicate-writer", source: "shop_dir.data" }),
+      );
     });
 
     it("accepts services that share a volume, but not their data", async () => {

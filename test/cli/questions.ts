@@ -4,7 +4,7 @@ import { assertMentions } from "../assert-error.ts";
 
 /** A question, as a user reads it in the refusal of a deployment. */
 interface Asked {
-  readonly kind: "twin" | "writer" | "data";
+  readonly kind: "duplicate-writer" | "writer" | "data";
   readonly service: string;
   /** The second server, the left-over writer, or the service that `service` may continue. Empty if there is none. */
   readonly other: string;
@@ -16,8 +16,14 @@ interface Asked {
 
 const STORAGE = String.raw`(?:the volume )?(?<source>\S+)`;
 const SENTENCES: readonly (readonly [Asked["kind"], string])[] = [
-  ["twin", String.raw`^The replicas of (?<service>(?<other>\S+)) .* server on ${STORAGE},`],
-  ["twin", String.raw`^Services (?<service>\S+) and (?<other>\S+) .* program on ${STORAGE} at`],
+  [
+    "duplicate-writer",
+    String.raw`^The replicas of (?<service>(?<other>\S+)) .* server on ${STORAGE},`,
+  ],
+  [
+    "duplicate-writer",
+    String.raw`^Services (?<service>\S+) and (?<other>\S+) .* program on ${STORAGE} at`,
+  ],
   ["writer", String.raw`^Service (?<other>\S+) .* It writes to ${STORAGE}, which (?<service>\S+)`],
   [
     "data",

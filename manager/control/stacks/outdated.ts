@@ -37,7 +37,7 @@ export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): S
     const own = last ? volumeSources(last.task) : [];
     if (last) return own.length > 0 && own.every((one) => saved.has(one));
     return spec.services.some(
-      (heir) => heir.formerNames.includes(name) && ruleOf(view, byName.get(heir.name)),
+      (renamed) => renamed.formerNames.includes(name) && ruleOf(view, byName.get(renamed.name)),
     );
   };
   const holds = ({ kind, subject, service, timeMs }: StackNotice): boolean => {

@@ -190,13 +190,15 @@ export function deployedRecord(
   const known = new Map(stack.spec?.services.map((one) => [one.name, one.formerNames]));
   const isBack = (removed: ServiceSpec): boolean => {
     const former = nameOf({ spec: removed });
-    const isHeir = (one: StackService): boolean => {
-      const heir = live.get(one.name);
-      if (!heir || !one.formerNames.includes(former)) return false;
+    const isRenamedFrom = (one: StackService): boolean => {
+      const renamed = live.get(one.name);
+      if (!renamed || !one.formerNames.includes(former)) return false;
       // A name that it gave up earlier may have gone to another service since.
-      return !known.get(one.name)?.includes(former) || programOf(heir.spec) === programOf(removed);
+      return (
+        !known.get(one.name)?.includes(former) || programOf(renamed.spec) === programOf(removed)
+      );
     };
-    return live.has(former) || spec.services.some(isHeir);
+    return live.has(former) || spec.services.some(isRenamedFrom);
   };
   const notices = spec.notices.map((one) => ({ ...one, timeMs: one.timeMs || timeMs }));
   const annotations = annotationsOf(name, services);

@@ -25,12 +25,14 @@ export function checkSeparateCopies(
   const lookup = volumeLookupOf(view);
   const names = new Set(created.map(nameOf));
   const formerNames = new Map(planned?.services.map((one) => [one.name, one.formerNames]));
-  for (const heir of created) {
-    const sources = intendedDataOf(heir, lookup);
+  for (const successor of created) {
+    const sources = intendedDataOf(successor, lookup);
     if (sources.length === 0) continue;
     const isContinued = (name: string): boolean | undefined =>
-      planned ? formerNames.get(nameOf(heir))?.includes(name) : view.service.named(name).size === 0;
-    const earlier = (view.stack.get(labelOf(heir.spec, STACK_LABEL))?.removed ?? [])
+      planned
+        ? formerNames.get(nameOf(successor))?.includes(name)
+        : view.service.named(name).size === 0;
+    const earlier = (view.stack.get(labelOf(successor.spec, STACK_LABEL))?.removed ?? [])
       .map((spec) => make("Service", { spec }))
       .filter((one) => isContinued(nameOf(one)));
     for (const former of [...gone, ...earlier].filter((one) => !names.has(nameOf(one)))) {
@@ -39,7 +41,7 @@ export function checkSeparateCopies(
       if (!source || copies.length === 0) continue;
       const nodes = new Set(copies.map(({ nodeId }) => hostnameOf(nodeId, lookup.node)));
       throw failedPrecondition(
-        `the replicas of ${nameOf(former)} have separate copies of ${source} on ${[...nodes].join(", ")}, and ${nameOf(heir)} would get only one of them, ` +
+        `the replicas of ${nameOf(former)} have separate copies of ${source} on ${[...nodes].join(", ")}, and ${nameOf(successor)} would get only one of them, ` +
           `so nothing was deployed: deploy it as ${nameOf(former)}, and join the copies as "swarm doctor" then advises`,
       );
     }

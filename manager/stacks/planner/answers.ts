@@ -1,7 +1,7 @@
 /** Applies the user's answers to the questions about data. */
 import { invalid } from "../../../lib/errors.ts";
-import type { Cast } from "./matching.ts";
-import type { Facts, Wishes } from "./facts.ts";
+import type { ServiceMatch } from "./matching.ts";
+import type { Facts, DeployChoices } from "./facts.ts";
 import { dataQuestions, isRetargeted, type DataAnswer, type DataQuestion } from "./questions.ts";
 import { byName, writesOf } from "../../../contract/views/storage.ts";
 import { displacedNames, type Location, type VolumeNames } from "../../../compose/volume-names.ts";
@@ -13,7 +13,7 @@ interface Answered {
   /** The volumes whose data is kept, by the volumes that the files lead to. */
   readonly kept: VolumeNames;
   /** The volumes that take the place of those, for other mounts whose names lead there. */
-  readonly displaced: VolumeNames;
+  readonly substitutes: VolumeNames;
   /** The nodes' directories that the user has moved. */
   readonly moved: readonly DataQuestion[];
   /** The services whose data is left behind on purpose. */
@@ -22,17 +22,17 @@ interface Answered {
   readonly asked: ReadonlySet<string>;
 }
 
-export function answerFor(source: string, { data = {} }: Wishes): DataAnswer | undefined {
+export function answerFor(source: string, { data = {} }: DeployChoices): DataAnswer | undefined {
   return Object.hasOwn(data, source) ? data[source] : data[ALL_VOLUMES];
 }
 
-export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
+export function answerData(facts: Facts, match: ServiceMatch, choices: DeployChoices): Answered {
   const { stack, volumes } = facts;
-  const { live, namesakes, renames, unpaired } = cast;
+  const { live, namesakes, renames, unpaired } = match;
   const predecessors = new Map([...namesakes, ...renames]);
   const usedBefore = new Set([
     ...facts.recordedVolumes.map(({ Volume }) => Volume),
-    ...[...cast.earlier.values()].flatMap(writesOf).map(({ source }) => source),
+    ...[...match.earlier.values()].flatMap(writesOf).map(({ source }) => source),
   ]);
   const directories = new Set(stack.compose?.directories.map(({ volume }) => volume));
   const questions = dataQuestions(
@@ -43,41 +43,41 @@ export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
   const isCompose = Boolean(stack.compose) || facts.live.some(isInComposeMode);
   // But a new mount names no volume that it replaces, so hiding an image's volume takes an answer or the opt-out in every mode.
   const wanted = byName(stack.services);
-  const mustAnswer = ({ service, from, doubtful }: DataQuestion): boolean =>
+  const mustAnswer = ({ service, from, possiblePredecessor }: DataQuestion): boolean =>
     isCompose ||
     (from.kind === "image" &&
-      !doubtful &&
+      !possiblePredecessor &&
       wanted.get(service)?.Labels?.["skep.volume"] !== "start-empty");
   const open: DataQuestion[] = [];
   const kept = new Map<string, Location>();
   const moved: DataQuestion[] = [];
   const fresh = new Set<string>();
   for (const question of questions) {
-    const answer = answerFor(question.from.source, wishes);
+    const answer = answerFor(question.from.source, choices);
     if (answer === "keep" && (isRetargeted(question) || question.isWithin)) continue;
     if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
     else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
     else if (answer === "leave" || (!answer && !mustAnswer(question))) fresh.add(question.service);
     else open.push(question);
   }
-  const displaced = displacedNames(stack, kept, predecessors, facts.recordedVolumes);
+  const substitutes = displacedNames(stack, kept, predecessors, facts.recordedVolumes);
   const asked = new Set(questions.map(({ from }) => from.source));
-  return { open, kept, displaced, moved, fresh, asked };
+  return { open, kept, substitutes, moved, fresh, asked };
 }
 
 /** Sorts answers as users give them, by volume. `share` answers another question than `keep` and `leave`, so both may apply to one volume. */
-export function dataWishes(
+export function dataChoices(
   answers: readonly (readonly [string, string])[],
-): Pick<Wishes, "data" | "shared"> {
+): Pick<DeployChoices, "data" | "shared"> {
   const others = answers.filter(([, answer]) => answer !== "share");
   return {
     // `checkAnswers` refuses the rest.
-    data: Object.fromEntries(others) as Wishes["data"],
+    data: Object.fromEntries(others) as DeployChoices["data"],
     shared: answers.flatMap(([volume, answer]) => (answer === "share" ? volume : [])),
   };
 }
 
-export function checkAnswers({ data = {} }: Wishes): void {
+export function checkAnswers({ data = {} }: DeployChoices): void {
   for (const [volume, answer] of Object.entries<string>(data))
     if (answer !== "keep" && answer !== "leave")
       throw invalid(`"${answer}" is no answer for the data in ${volume}: use keep, leave or share`);

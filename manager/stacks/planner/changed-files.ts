@@ -23,7 +23,7 @@ import { containerSpecs } from "../../../contract/views/containers.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import { hasContentOf, withVersions, type FileVersions } from "./file-versions.ts";
 import { answerFor } from "./answers.ts";
-import type { FilePlan, Warn, Wishes } from "./facts.ts";
+import type { FilePlan, Warn, DeployChoices } from "./facts.ts";
 import type { DataQuestion } from "./questions.ts";
 import { byName, nameOf, type Use } from "../../../contract/views/storage.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
@@ -143,7 +143,16 @@ function questionAbout(service: string, file: MountedFile, canKeep: boolean): Da
   };
   const kept = canKeep ? { Volume: source } : undefined;
   const to = { ...from, source: "" };
-  return { kind: "data", service, doubtful: "", from, to, isWithin: false, kept, isFile: true };
+  return {
+    kind: "data",
+    service,
+    possiblePredecessor: "",
+    from,
+    to,
+    isWithin: false,
+    kept,
+    isFile: true,
+  };
 }
 
 function leftBehind(Service: string, { target, volume }: MountedFile): PlanEffect {
@@ -194,7 +203,7 @@ export function planChangedFiles(
   onWarning: Warn,
   stack: Stack,
   facts: FileFacts,
-  wishes: Wishes,
+  choices: DeployChoices,
 ): FilePlan & { readonly stack: Stack } {
   const { snapshot, live, removed } = facts;
   const earlier = byName([...removed, ...live]);
@@ -219,7 +228,7 @@ export function planChangedFiles(
       const isKnown = before && had.some((one) => isAt(one, file));
       const edited = isKnown ? isEdited({ spec, before }, file.target, stack, facts) : undefined;
       // An answer for all volumes is one to the questions that are asked, and must not reset other files.
-      const answer = edited ? answerFor(file.volume, wishes) : wishes.data?.[file.volume];
+      const answer = edited ? answerFor(file.volume, choices) : choices.data?.[file.volume];
       if (answer === "leave") {
         keys.set(file.stem, freeKey(stack.name, file.stem, taken));
         left.add(file.volume);
@@ -229,7 +238,7 @@ export function planChangedFiles(
     }
     for (const file of had) {
       if (!changed.has(file.volume) || now.some(({ volume }) => volume === file.volume)) continue;
-      const isLeft = answerFor(file.volume, wishes) === "leave";
+      const isLeft = answerFor(file.volume, choices) === "leave";
       if (isLeft) left.add(file.volume);
       if (!isLeft && mountsAt(spec, file.target)) open.push(questionAbout(name, file, false));
       else effects.push(leftBehind(name, file));

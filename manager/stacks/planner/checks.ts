@@ -7,7 +7,7 @@ import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
 import type { StackRefusal } from "../../../contract/stack-changes.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
-import { whyNotAbsorbed } from "./absorbed.ts";
+import { whyNotConverted } from "./sidecar-conversions.ts";
 import type { Prepared } from "./prepared.ts";
 import type { Checks } from "./refusals.ts";
 
@@ -33,7 +33,7 @@ function claimsOf(spec: ServiceSpec): ReadonlyMap<string, StackRefusal["Details"
 const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode ?? {})[0] ?? "Replicated";
 
 export function checksOf(prepared: Prepared): Checks {
-  const { stack, snapshot, versions, services, leftOver, absorbed, plan } = prepared;
+  const { stack, snapshot, versions, services, leftOver, convertedToSidecar, plan } = prepared;
   const refusals: StackRefusal[] = [];
   const refuse = (
     Kind: StackRefusal["Kind"],
@@ -92,8 +92,8 @@ export function checksOf(prepared: Prepared): Checks {
       refuse("service", name, `${claim} is already published by ${holder}`, details);
       affected.add(name).add(holder);
     }
-  for (const one of absorbed) {
-    const why = whyNotAbsorbed(one);
+  for (const one of convertedToSidecar) {
+    const why = whyNotConverted(one);
     if (why) refuse("service", serviceName(one.service), why);
   }
   const written = new Map(plan.services.map(({ Name, Written }) => [Name, Written]));

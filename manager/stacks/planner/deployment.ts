@@ -1,4 +1,4 @@
-import type { Wishes } from "./facts.ts";
+import type { DeployChoices } from "./facts.ts";
 import type { Stack } from "../../../compose/load.ts";
 import type {
   LocalFacts,
@@ -24,7 +24,7 @@ export interface StackEdit {
 }
 
 /** A request to deploy: the project, the facts about the client's machine, and the user's answers. */
-export interface Deployment extends Wishes {
+export interface Deployment extends DeployChoices {
   readonly stack: Stack;
   /** Deploys only the difference from the kept files. */
   readonly edit: StackEdit | undefined;

@@ -27,7 +27,7 @@ import {
   usesOf,
   writesOf,
 } from "../../../contract/views/storage.ts";
-import type { Twins } from "./twins.ts";
+import type { DuplicateWriters } from "./duplicate-writers.ts";
 import type { SwarmBackups } from "./facts.ts";
 
 export interface Change {
@@ -44,7 +44,7 @@ export interface Change {
   /** The former spec of each renamed service, by its new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
   /** Those of `live` and `removed` whose names go to other services. @default none */
-  readonly displaced?: ReadonlySet<ServiceSpec>;
+  readonly nameTaken?: ReadonlySet<ServiceSpec>;
   readonly volumes: readonly NodeVolume[] | undefined;
   /** @default the swarm has no schedule */
   readonly swarmBackups?: SwarmBackups | undefined;
@@ -79,7 +79,10 @@ export function switchedBy(question: DataQuestion): PlanEffect {
   return effect("data", "keep", "risky")(service, from.source, questionText(question).slice(0, -1));
 }
 
-export function sharedBy({ service, other, source }: Twins, isAgreed: boolean): PlanEffect {
+export function sharedBy(
+  { service, other, source }: DuplicateWriters,
+  isAgreed: boolean,
+): PlanEffect {
   const who = service === other ? `The replicas of ${service}` : `${service} and ${other}`;
   const text = `${who} run the same program on ${storageText(source)} at once`;
   const risk =
@@ -106,19 +109,24 @@ const writtenBy = (spec: ServiceSpec): readonly string[] =>
   writesOf(spec).map(({ source }) => source);
 
 function* dataEffects(change: Change): Iterable<PlanEffect> {
-  const { live, removed, wanted, staying, renames, displaced, volumes } = change;
+  const { live, removed, wanted, staying, renames, nameTaken, volumes } = change;
   const before = holdersOf([...live, ...removed], writtenBy);
   const remaining = new Set([...wanted, ...staying].map(nameOf));
-  const heirs = new Map<string, PlanEffect>();
+  const takeovers = new Map<string, PlanEffect>();
   for (const [name, former] of renames)
-    for (const source of remaining.has(nameOf(former)) && !displaced?.has(former)
+    for (const source of remaining.has(nameOf(former)) && !nameTaken?.has(former)
       ? []
       : writtenBy(former)) {
       const text = `${name} takes over ${storageText(source)} once ${nameOf(former)} has stopped`;
-      heirs.set(`${name} ${source}`, effect("data", "hand-over", "notable")(name, source, text));
+      takeovers.set(
+        `${name} ${source}`,
+        effect("data", "hand-over", "notable")(name, source, text),
+      );
     }
   const handed = wanted.flatMap((spec) =>
-    [...new Set(writtenBy(spec))].flatMap((source) => heirs.get(`${nameOf(spec)} ${source}`) ?? []),
+    [...new Set(writtenBy(spec))].flatMap(
+      (source) => takeovers.get(`${nameOf(spec)} ${source}`) ?? [],
+    ),
   );
   yield* handed;
   for (const [source, spec] of holdersOf(wanted, writtenBy)) {
@@ -146,16 +154,16 @@ function* dataEffects(change: Change): Iterable<PlanEffect> {
 
 /** The volumes that only an image declares go to the service with the same first name, unless a mount hides them. */
 function* imageEffects({ live, removed, wanted, staying, volumes }: Change): Iterable<PlanEffect> {
-  const heirs = holdersOf([...wanted, ...staying], (spec) => [imageOwnerOf(spec)]);
+  const nextOwners = holdersOf([...wanted, ...staying], (spec) => [imageOwnerOf(spec)]);
   for (const [owner, spec] of holdersOf([...live, ...removed], (one) => [imageOwnerOf(one)]))
     for (const { source, target } of imageUsesOf(spec, volumes)) {
-      const [name, heir] = [nameOf(spec), heirs.get(owner)];
-      if (!heir || usesOf(heir).some((use) => use.target === target)) {
+      const [name, successor] = [nameOf(spec), nextOwners.get(owner)];
+      if (!successor || usesOf(successor).some((use) => use.target === target)) {
         const text = `The files of ${name}${target && ` at ${target}`} stay behind in the volume ${source}, which the stack no longer uses`;
         yield effect("data", "leave-behind", "risky")(name, source, text);
-      } else if (nameOf(heir) !== name) {
-        const text = `${nameOf(heir)} takes over the volume ${source} once ${name} has stopped`;
-        yield effect("data", "hand-over", "notable")(nameOf(heir), source, text);
+      } else if (nameOf(successor) !== name) {
+        const text = `${nameOf(successor)} takes over the volume ${source} once ${name} has stopped`;
+        yield effect("data", "hand-over", "notable")(nameOf(successor), source, text);
       }
     }
 }
@@ -205,7 +213,7 @@ export function scalingEffects(change: Scaling): readonly PlanEffect[] {
 const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
 
 function* backupEffects(change: Change): Iterable<PlanEffect> {
-  const { live, removed, wanted, staying, renames, displaced, isBesideFiles } = change;
+  const { live, removed, wanted, staying, renames, nameTaken, isBesideFiles } = change;
   const after = new Map([...wanted, ...staying].map((spec) => [nameOf(spec), spec]));
   const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
   const savers = holdersOf([...after.values()].filter(scheduleOf), localVolumes);
@@ -221,7 +229,7 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   }
   for (const spec of [...live, ...removed].filter(scheduleOf)) {
     const name = nameOf(spec);
-    const own = displaced?.has(spec) ? undefined : after.get(name);
+    const own = nameTaken?.has(spec) ? undefined : after.get(name);
     const next = own ?? after.get(successors.get(name) ?? "");
     const others = localVolumes(spec).map((volume) => savers.get(volume));
     const saver = next && scheduleOf(next) ? next : others.every(Boolean) ? others[0] : undefined;
@@ -229,10 +237,10 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
       // The doctor's advice has to name a service that still exists.
       const volume = localVolumes(spec).find((one) => users.has(one) && !savers.has(one)) ?? "";
       const user = next ? undefined : users.get(volume);
-      const heir = next ?? user;
-      if (heir && isLeftToSwarm(heir)) {
+      const successor = next ?? user;
+      if (successor && isLeftToSwarm(successor)) {
         const text = `The swarm's schedule (${ofSwarm}) takes over the backups of ${name} (${scheduleOf(spec)}), with its own retention`;
-        yield effect("backups", "hand-over", "risky")(nameOf(heir), ofSwarm, text);
+        yield effect("backups", "hand-over", "risky")(nameOf(successor), ofSwarm, text);
         continue;
       }
       const rest = user ? `, although ${nameOf(user)} still uses the volume ${volume}` : "";
@@ -246,11 +254,11 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
       const text = `The backups of the volume ${volume} (${scheduleOf(spec)}) end, because ${nameOf(user)} has no schedule. Those that were made stay`;
       yield effect("backups", "end", "risky")(nameOf(user), scheduleOf(spec), text);
     }
-    const [heir, schedule] = [nameOf(saver), scheduleOf(saver)];
-    const isBeside = isBesideFiles(heir, BACKUP_LABEL);
-    if (heir !== name) {
-      const text = `${heir} takes over the backups of ${name} (${schedule})`;
-      yield effect("backups", "hand-over", "notable")(heir, schedule, text);
+    const [successor, schedule] = [nameOf(saver), scheduleOf(saver)];
+    const isBeside = isBesideFiles(successor, BACKUP_LABEL);
+    if (successor !== name) {
+      const text = `${successor} takes over the backups of ${name} (${schedule})`;
+      yield effect("backups", "hand-over", "notable")(successor, schedule, text);
     } else {
       const text = `${name} keeps its backups (${schedule})${isBeside ? ", which are not in the files" : ""}`;
       yield effect("backups", "keep", isBeside ? "notable" : "routine")(name, schedule, text);
@@ -295,8 +303,8 @@ function protectorOf(site: string, holders: Holders, label: string): ServiceSpec
 function successorRemark(site: string, after: Holders): string {
   const nameIn = (url: string): string => url.replace(/\/.*/, "");
   const isNameServed = after.keys().some((url) => nameIn(url) === nameIn(site));
-  const [heir] = holdersAbove(isNameServed ? site : site.replace(/^[^.]*/, "*"), after);
-  return heir ? `, and ${nameOf(heir)} gets its requests` : "";
+  const [successor] = holdersAbove(isNameServed ? site : site.replace(/^[^.]*/, "*"), after);
+  return successor ? `, and ${nameOf(successor)} gets its requests` : "";
 }
 
 function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
@@ -361,9 +369,9 @@ function* leftOverEffects({ staying, renames, isInactive }: Change): Iterable<Pl
   for (const spec of staying) {
     const name = nameOf(spec);
     const sites = sitesIn(spec).join(", ");
-    const heir = successors.get(name);
+    const successor = successors.get(name);
     const site =
-      sites && `, and ${heir ? `hands its site to ${heir}` : "ends its site"} (${sites})`;
+      sites && `, and ${successor ? `hands its site to ${successor}` : "ends its site"} (${sites})`;
     // Only what is left behind becomes a finding of the doctor.
     const [action, state] = isInactive?.(spec)
       ? (["keep", "stays as it is, because its profile is off"] as const)

@@ -14,7 +14,7 @@ import type { VolumeNames } from "../../../compose/volume-names.ts";
 export type Warn = (text: string) => void;
 
 /** What the user has asked for, beyond the files. */
-export interface Wishes {
+export interface DeployChoices {
   /** Removes the services that the files no longer name. @default false */
   readonly prune?: boolean | undefined;
   /** As in Compose, the services of profiles that are off do not count as having left the files. @default false */

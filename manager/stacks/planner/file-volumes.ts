@@ -8,7 +8,7 @@ import { withVolumes } from "../../../compose/with-volumes.ts";
 import type { SentFile } from "../../../compose/project-paths.ts";
 import { writableIn } from "../../../contract/views/changed-files.ts";
 import { withFilesOf } from "./plain-copies.ts";
-import type { Wishes } from "./facts.ts";
+import type { DeployChoices } from "./facts.ts";
 import { byName, nameOf, sourcesOf, usesOf } from "../../../contract/views/storage.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
@@ -39,7 +39,7 @@ export function withDeployedVolumes(
   stack: Stack,
   earlier: readonly ServiceSpec[],
   recorded: readonly RecordedVolume[],
-  { data = {} }: Wishes,
+  { data = {} }: DeployChoices,
 ): Stack {
   const { compose, unselected } = stack;
   if (!compose || compose.writable.length === 0) return stack;

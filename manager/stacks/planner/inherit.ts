@@ -2,7 +2,7 @@
 import { FORMER_NAME_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Stack } from "../../../compose/load.ts";
-import type { Cast } from "./matching.ts";
+import type { ServiceMatch } from "./matching.ts";
 import type { Facts } from "./facts.ts";
 import {
   checkProtectionEnds,
@@ -37,7 +37,7 @@ function withFormerName(
 /** The services with what their predecessors hand on to them. `isGone` tells which services are not there afterwards. */
 export function inherit(
   facts: Facts,
-  { earlier, namesakes, displaced }: Cast,
+  { earlier, namesakes, nameTaken }: ServiceMatch,
   {
     stack,
     renames,
@@ -45,7 +45,7 @@ export function inherit(
     httpsOptions,
   }: {
     stack: Stack;
-    renames: Cast["renames"];
+    renames: ServiceMatch["renames"];
     https: readonly string[];
     httpsOptions: readonly string[];
   },
@@ -66,7 +66,7 @@ export function inherit(
   const claimed = new Set(specs.flatMap(sitesIn));
   const around = { isCompose: Boolean(stack.compose), claimed, networkNames: facts.networkNames };
   const withFirstName = [...earlier.values()].filter(
-    (spec) => spec.Labels?.[FORMER_NAME_LABEL] ?? displaced.has(spec),
+    (spec) => spec.Labels?.[FORMER_NAME_LABEL] ?? nameTaken.has(spec),
   );
   return specs.map((spec) => {
     const name = nameOf(spec);

@@ -7,7 +7,7 @@ import type { Node } from "../../../contract/api/types.ts";
 import { isJobSpec } from "../../../contract/views/mode.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 import { changeText } from "../../../contract/views/spec-changes.ts";
-import { absorbedWarning } from "./absorbed.ts";
+import { sidecarConversionWarning } from "./sidecar-conversions.ts";
 import type { Prepared } from "./prepared.ts";
 
 function withGpuKind(spec: ServiceSpec, Kind: string): ServiceSpec {
@@ -48,7 +48,7 @@ export function newKeyWarnings({
   stack,
   services,
   snapshot,
-  absorbed,
+  convertedToSidecar,
 }: Prepared): readonly string[] {
   const fieldsOf = (a: ServiceSpec, b: ServiceSpec): ReadonlySet<string> =>
     new Set(serviceChanges(a, b, snapshot.NetworkNames).map(({ Field }) => Field));
@@ -65,5 +65,5 @@ export function newKeyWarnings({
     if (fresh.length === 0) return [];
     return `Service ${name} gets settings from keys that docker stack ignores: ${fresh.map(changeText).join("; ")}. ${isJobSpec(spec) ? "The job runs again. " : ""}To run it without them, remove those keys from the file.`;
   });
-  return [...warnings, ...absorbed.map(absorbedWarning)];
+  return [...warnings, ...convertedToSidecar.map(sidecarConversionWarning)];
 }

@@ -14,7 +14,7 @@ import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { sourcesOf } from "../../../contract/views/storage.ts";
 import { localVolumes } from "../../../contract/views/volumes.ts";
 import { answerFor } from "./answers.ts";
-import type { Wishes } from "./facts.ts";
+import type { DeployChoices } from "./facts.ts";
 import { linkedVolumes, volumesToPlace } from "./linked-volumes.ts";
 import { changesMode } from "./mode.ts";
 import type { Prepared } from "./prepared.ts";
@@ -150,7 +150,7 @@ function changedBy({ services, plan, pruned, replaced }: Prepared): ReadonlySet<
 export function localWorkOf(
   prepared: Prepared,
   local: LocalFacts,
-  wishes: Wishes,
+  choices: DeployChoices,
   isOneOff: boolean,
 ): LocalWork {
   const { stack, snapshot, plan } = prepared;
@@ -177,7 +177,7 @@ export function localWorkOf(
     Copies: copiesOf(prepared, inUse, local),
     Directories: copiedIn(stack, local, snapshot).map((one) => ({
       ...one,
-      IsUnused: !inUse.has(one.Volume) && answerFor(one.Volume, wishes) !== "keep",
+      IsUnused: !inUse.has(one.Volume) && answerFor(one.Volume, choices) !== "keep",
     })),
     KnownNotes: notes,
   };

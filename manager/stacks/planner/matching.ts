@@ -1,6 +1,6 @@
 /** Relates the services of the files to those that the stack has or had. */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { findAbsorbed } from "./absorbed.ts";
+import { findSidecarConversions } from "./sidecar-conversions.ts";
 import type { Facts } from "./facts.ts";
 import {
   findSuccession,
@@ -21,7 +21,7 @@ import {
 } from "../../../contract/views/storage.ts";
 
 /** Who is who, before and after. */
-export interface Cast extends Succession {
+export interface ServiceMatch extends Succession {
   readonly live: ReadonlyMap<string, ServiceSpec>;
   /** The deployed services, and the removed ones whose names are free. */
   readonly earlier: ReadonlyMap<string, ServiceSpec>;
@@ -39,15 +39,15 @@ export interface Cast extends Succession {
 
 const placeIn = (spec: ServiceSpec, { place }: Use): string => `${repositoryOf(spec)} ${place}`;
 
-export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
+export function matchServices({ loaded, stack, live, removed, volumes }: Facts): ServiceMatch {
   const wanted = byName(stack.services);
   const earlier = byName([...removed, ...live]);
   const skipped = byName(stack.unselected ?? []);
   const others = [...earlier.values()].filter(
     (spec) => !wanted.has(nameOf(spec)) && !skipped.has(nameOf(spec)),
   );
-  const absorbed = new Set(
-    findAbsorbed(
+  const convertedToSidecar = new Set(
+    findSidecarConversions(
       others.map((Spec) => ({ Spec })),
       loaded.services,
     ).map(({ service }) => service.Spec),
@@ -58,7 +58,7 @@ export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
   const isInactive = (spec: ServiceSpec): boolean =>
     Boolean(loaded.profiles?.has(nameOf(spec))) &&
     !sameServerAndData(spec).some((key) => copied.has(key));
-  const unnamed = others.filter((spec) => !absorbed.has(spec));
+  const unnamed = others.filter((spec) => !convertedToSidecar.has(spec));
   const deployed = byName(live);
   // A service that was removed from a running stack was meant to end. It may be back only if its storage is mounted again,
   // or if a service that newly has its image has a mount where it had its data. That leads to a question.
@@ -101,25 +101,28 @@ export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
     isInactive,
     unpaired: [...gone, ...converted].filter((spec) => !continued.has(spec)),
     ...succession,
-    namesakes: byName([...earlier.values()].filter((spec) => !succession.displaced.has(spec))),
+    namesakes: byName([...earlier.values()].filter((spec) => !succession.nameTaken.has(spec))),
   };
 }
 
 /** The renames, now that it is known which services start with `fresh` data. */
 export function settledRenames(
-  { live, renames, namesakes, leftOver }: Cast,
+  { live, renames, namesakes, leftOver }: ServiceMatch,
   wanted: readonly ServiceSpec[],
   fresh: ReadonlySet<string>,
   prune: boolean,
-): Cast["renames"] {
+): ServiceMatch["renames"] {
   const added = wanted.filter((spec) => !namesakes.has(nameOf(spec)) && !renames.has(nameOf(spec)));
   return new Map(
     [...renames].flatMap(([name, former]) => {
       if (!fresh.has(name)) return [[name, former] as const];
       // Backups and sites follow the data, if another new service has that.
       const data = new Set(writesOf(former).map(({ source }) => source));
-      const heirs = added.filter((spec) => writesOf(spec).some(({ source }) => data.has(source)));
-      if (heirs.length === 1) return heirs.map((heir) => [nameOf(heir), former] as const);
+      const newWriters = added.filter((spec) =>
+        writesOf(spec).some(({ source }) => data.has(source)),
+      );
+      if (newWriters.length === 1)
+        return newWriters.map((writer) => [nameOf(writer), former] as const);
       // A service that stays beside one with fresh data was not renamed, and neither was one that had ended before.
       const hasEnded = live.size > 0 && !live.has(nameOf(former));
       return hasEnded || (!prune && leftOver.includes(former)) ? [] : [[name, former] as const];
@@ -130,8 +133,8 @@ export function settledRenames(
 /** The renames of earlier deployments that had left the former service running. Its name may have gone to another one since. */
 export function unfinishedRenames(
   { services, stack }: Facts,
-  { earlier, namesakes, renames }: Cast,
-): Cast["renames"] {
+  { earlier, namesakes, renames }: ServiceMatch,
+): ServiceMatch["renames"] {
   const wanted = byName(stack.services);
   const continued = new Set(renames.values());
   return new Map(

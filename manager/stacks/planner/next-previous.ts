@@ -27,7 +27,7 @@ function hasServed(latest: StackRelease | undefined, { Services }: StackSnapshot
 }
 
 /** Whether the service has a failed update, or an unfinished one that the state of the release does not cover. */
-function isInDoubt({ service }: Live, latest: StackRelease | undefined): boolean {
+function hasUnprovenUpdate({ service }: Live, latest: StackRelease | undefined): boolean {
   const changedAt = service.Revisions.find(({ Current }) => Current)?.Time ?? "";
   const isCovered = latest !== undefined && Date.parse(changedAt) <= Date.parse(latest.At);
   return isPaused(service) || (service.UpdateStatus?.State === "updating" && !isCovered);
@@ -97,7 +97,7 @@ export function nextPrevious(
   const Services = [...new Set([...live.keys(), ...actions.keys(), ...byName.keys()])].map(
     (name) => {
       const now = live.get(name);
-      const isUnproven = !(isGood || kept) || (now !== undefined && isInDoubt(now, latest));
+      const isUnproven = !(isGood || kept) || (now !== undefined && hasUnprovenUpdate(now, latest));
       return entryOf(name, actions.get(name), now, byName.get(name), isUnproven);
     },
   );

@@ -92,27 +92,31 @@ function targetOf(earlier: Earlier, live: Live | undefined): ServiceSpec | undef
 }
 
 /** What makes the rollback of a service doubtful, so that only the user can decide. */
-function doubtAbout(
+function forceableObstacleOf(
   name: string,
   earlier: Earlier | undefined,
   live: Live | undefined,
   runsJob: boolean,
 ): Obstacle | undefined {
-  const doubt = (reason: ErrorReason, text: string): Obstacle =>
+  const obstacleFor = (reason: ErrorReason, text: string): Obstacle =>
     obstacle(reason, `${name} ${text}`, name);
-  if (!earlier) return doubt("changed-meanwhile", "was created after the last recorded deployment");
+  if (!earlier)
+    return obstacleFor("changed-meanwhile", "was created after the last recorded deployment");
   const target = targetOf(earlier, live);
   if (live && target && isSameRelease(target, live.spec)) return undefined;
   if (earlier.IsUnproven)
-    return doubt("unproven-release", "would return to a release that had failed or had not run");
+    return obstacleFor(
+      "unproven-release",
+      "would return to a release that had failed or had not run",
+    );
   if (!live) return undefined;
   const deployed = specAt(earlier, live, earlier.Deployed);
   if (!deployed || !isSameRelease(deployed, live.spec))
-    return doubt("changed-meanwhile", "was changed after the last recorded deployment");
+    return obstacleFor("changed-meanwhile", "was changed after the last recorded deployment");
   const runsStep =
     earlier.ID === undefined && live.service.PreStart && !live.service.PreStart.Error;
   return isTouched(earlier) && (runsJob || runsStep)
-    ? doubt("busy", "has a job that is running, and would be stopped")
+    ? obstacleFor("busy", "has a job that is running, and would be stopped")
     : undefined;
 }
 
@@ -198,7 +202,7 @@ function selectServices(
 }
 
 /** All that only `--force` overrules. */
-function doubtsOf(
+function forceableObstacles(
   snapshot: StackSnapshot,
   previous: Previous,
   { removed }: Rollback,
@@ -217,7 +221,7 @@ function doubtsOf(
   );
   return [
     ...[...new Set([...entries.keys(), ...live.keys()])].flatMap(
-      (name) => doubtAbout(name, entries.get(name), live.get(name), jobs.has(name)) ?? [],
+      (name) => forceableObstacleOf(name, entries.get(name), live.get(name), jobs.has(name)) ?? [],
     ),
     ...older.map(({ Spec: { Name } }) =>
       obstacle(
@@ -327,8 +331,8 @@ export function planStackRollback(
     volumes: snapshot.Volumes,
   });
   if (obstacles.length > 0) throw refusal(stack, obstacles);
-  const doubts = input.Force ? [] : doubtsOf(snapshot, previous, rollback);
-  if (doubts.length > 0) throw refusal(stack, doubts, true);
+  const forceable = input.Force ? [] : forceableObstacles(snapshot, previous, rollback);
+  if (forceable.length > 0) throw refusal(stack, forceable, true);
   const writes = writesOf(rollback);
   const Missing = [...missing].map(([name, why]) => `${name}: ${why}`);
   // Without what autoscaling changes, so that a plan outlasts it.

@@ -12,19 +12,19 @@ import { groupBy } from "../../../lib/group-by.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { isStopped } from "../../../contract/views/stopped.ts";
 import { answerData, answerFor, checkAnswers } from "./answers.ts";
-import { castOf, settledRenames, unfinishedRenames } from "./matching.ts";
+import { matchServices, settledRenames, unfinishedRenames } from "./matching.ts";
 import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
-import type { Facts, Wishes } from "./facts.ts";
+import type { Facts, DeployChoices } from "./facts.ts";
 import { inherit } from "./inherit.ts";
 import { checkMode } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
 import { writerQuestions, type Question } from "./questions.ts";
-import { findPassings } from "./replacements.ts";
+import { findStorageTransfers } from "./replacements.ts";
 import { returningProtection } from "./returning-protection.ts";
-import { checkNewVolumes, checkPassings, continuedLater } from "./selection.ts";
+import { checkNewVolumes, checkStorageTransfers, continuedLater } from "./selection.ts";
 import { isSetting } from "../../../contract/stack-settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
-import { findTwins, type Twins } from "./twins.ts";
+import { findDuplicateWriters, type DuplicateWriters } from "./duplicate-writers.ts";
 import { withUpdateOrders } from "./update-order.ts";
 import { withVolumeNames } from "../../../compose/volume-names.ts";
 import { isDirectoryVolume } from "../../../contract/directory-volume.ts";
@@ -61,7 +61,7 @@ function userOf({ services }: Stack, volume: string): string {
 }
 
 /** What is copied from the client's machine into volumes that the swarm does not have. */
-function copiesOf(facts: Facts, stack: Stack, { data = {} }: Wishes): readonly PlanEffect[] {
+function copiesOf(facts: Facts, stack: Stack, { data = {} }: DeployChoices): readonly PlanEffect[] {
   const isNew = (volume: string): boolean => contentOf(volume, facts.volumes) === "missing";
   const mounted = sourcesOf(stack.services);
   const directories = (stack.compose?.directories ?? [])
@@ -97,7 +97,7 @@ function forgottenServices({ stack, live, removed, volumes = [] }: Facts): reado
  * Plans the deployment of a stack.
  * @throws SwarmError `failed-precondition` for a change of mode
  */
-export function planDeployment(facts: Facts, wishes: Wishes): Plan | Unanswered {
+export function planDeployment(facts: Facts, choices: DeployChoices): Plan | Unanswered {
   const { loaded, live, volumes, files } = facts;
   const {
     prune = false,
@@ -106,87 +106,89 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan | Unanswered 
     shared = [],
     https = [],
     httpsOptions = [],
-  } = wishes;
-  checkAnswers(wishes);
-  checkMode(loaded, live, volumes, { isChosen: wishes.changesMode ?? false, prune });
-  const cast = castOf(facts);
+  } = choices;
+  checkAnswers(choices);
+  checkMode(loaded, live, volumes, { isChosen: choices.changesMode ?? false, prune });
+  const match = matchServices(facts);
 
   // Which data does each mount get?
-  const answered = answerData(facts, cast, wishes);
+  const answered = answerData(facts, match, choices);
   const { open, kept, moved, fresh, asked } = answered;
-  const relocated = new Map([...kept, ...answered.displaced]);
+  const relocated = new Map([...kept, ...answered.substitutes]);
   const stack = withVolumeNames(facts.stack, relocated);
-  const renamed = settledRenames(cast, stack.services, fresh, prune);
+  const renamed = settledRenames(match, stack.services, fresh, prune);
 
   // Which services have to go? An answer that is still open may well be to keep the data, so that is assumed.
   const assumed = new Map(
     open.flatMap(({ to, kept: one }) => (one ? [[to.source, one] as const] : [])),
   );
   const likely = withVolumeNames(stack, assumed);
-  checkPassings(likely, cast);
-  checkNewVolumes(facts, likely, wishes);
-  const inactive = cast.leftOver.filter(cast.isInactive);
-  const spared = wishes.sparesInactive ? inactive : [];
-  const untouched = [...(prune ? spared : inactive), ...cast.unselected];
+  checkStorageTransfers(likely, match);
+  checkNewVolumes(facts, likely, choices);
+  const inactive = match.leftOver.filter(match.isInactive);
+  const spared = choices.sparesInactive ? inactive : [];
+  const untouched = [...(prune ? spared : inactive), ...match.unselected];
   const all = byName([...untouched, ...likely.services]);
   const sharersOf = (name: string): readonly string[] =>
-    lastingSharers(all.get(name), cast.namesakes.get(name), all);
+    lastingSharers(all.get(name), match.namesakes.get(name), all);
   const serversBeside = (others: readonly ServiceSpec[]): readonly SecondServer[] =>
     secondServers([
       ...others.map((spec) => ({ spec, before: spec })),
       ...likely.services.map((spec) => ({
         spec: sharingWith(spec, sharersOf(nameOf(spec))),
-        before: cast.live.get(nameOf(spec)),
+        before: match.live.get(nameOf(spec)),
       })),
     ]);
-  const unpruned = prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec));
+  const unpruned = prune ? [] : match.leftOver.filter((spec) => !match.isInactive(spec));
   const writers = writerQuestions(likely.services, unpruned, {
     servers: serversBeside(unpruned).filter(({ isRefused }) => isRefused),
-    live: byName(live.filter((spec) => !cast.displaced.has(spec))),
+    live: byName(live.filter((spec) => !match.nameTaken.has(spec))),
     renames: renamed,
     imageVolumes: volumes ?? [],
   });
   const unanswered = writers.filter(
     ({ leftOver, isRename }) =>
-      !handOver.includes(leftOver) && !(isRename && wishes.handsOverRenamed),
+      !handOver.includes(leftOver) && !(isRename && choices.handsOverRenamed),
   );
-  const twins = findTwins(
+  const duplicates = findDuplicateWriters(
     [...untouched.filter((spec) => !isStopped(spec)), ...likely.services],
-    new Map([...cast.namesakes, ...renamed]),
+    new Map([...match.namesakes, ...renamed]),
     serversBeside(untouched),
   );
-  const isShared = ({ source, isAgreed }: Twins): boolean =>
+  const isShared = ({ source, isAgreed }: DuplicateWriters): boolean =>
     isAgreed || shared.includes(source) || shared.includes(ALL_VOLUMES);
   // Outside Compose mode, two services with one volume name may well have a copy each, on different nodes.
-  const doubts = twins.filter((one) => stack.compose && one.isLikelyWrong && !isShared(one));
+  const unconfirmed = duplicates.filter(
+    (one) => stack.compose && one.isLikelyWrong && !isShared(one),
+  );
   const questions = [
     ...open,
     ...files.open,
     ...unanswered,
-    ...doubts.map((one) => ({ kind: "twin" as const, ...one })),
+    ...unconfirmed.map((one) => ({ kind: "duplicate-writer" as const, ...one })),
   ];
   if (questions.length > 0) return { questions };
-  const orphans = cast.leftOver.filter((spec) => !spared.includes(spec));
+  const orphans = match.leftOver.filter((spec) => !spared.includes(spec));
   const pruned = new Set(prune ? orphans.map(nameOf) : writers.map((one) => one.leftOver));
-  const unselected = [...cast.unselected, ...spared];
+  const unselected = [...match.unselected, ...spared];
   const staying = orphans.filter((spec) => !pruned.has(nameOf(spec)));
-  const displaced = live.filter((spec) => cast.displaced.has(spec)).map(nameOf);
-  const passings = findPassings(live, facts.lagging, stack.services).filter(
-    ({ from }) => !displaced.includes(from),
+  const nameTaken = live.filter((spec) => match.nameTaken.has(spec)).map(nameOf);
+  const transfers = findStorageTransfers(live, facts.lagging, stack.services).filter(
+    ({ from }) => !nameTaken.includes(from),
   );
-  const replaced = new Set([...displaced, ...passings.map(({ from }) => from)]);
+  const replaced = new Set([...nameTaken, ...transfers.map(({ from }) => from)]);
 
   // What goes on, and what does not?
-  const renames = new Map([...unfinishedRenames(facts, cast), ...renamed]);
+  const renames = new Map([...unfinishedRenames(facts, match), ...renamed]);
   const inherited = inherit(
     facts,
-    cast,
+    match,
     { stack, renames, https, httpsOptions },
     (spec) => !staying.includes(spec) && !unselected.includes(spec),
   );
   // The leader looks for the user's agreement in the spec, now and when a service is started or scaled later.
   const agreed = groupBy(
-    twins.filter((one) => one.isRefused && isShared(one)),
+    duplicates.filter((one) => one.isRefused && isShared(one)),
     (one) => one.service,
   );
   const wanted = withUpdateOrders(facts, inherited).map((spec) => {
@@ -197,21 +199,21 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan | Unanswered 
   const continued = new Set([...inFiles.keys(), ...[...renames.values()].map(nameOf)]);
   const later = continuedLater(facts);
   const isEnded = (name: string): boolean => live.length === 0 && !later.has(name);
-  const removed = [...cast.earlier.values()].filter(
+  const removed = [...match.earlier.values()].filter(
     (spec) =>
-      !cast.live.has(nameOf(spec)) && (continued.has(nameOf(spec)) || isEnded(nameOf(spec))),
+      !match.live.has(nameOf(spec)) && (continued.has(nameOf(spec)) || isEnded(nameOf(spec))),
   );
-  const copies = copiesOf(facts, stack, wishes);
-  const told = [...copies, ...moved.map(movedTo), ...passings.map(({ effect }) => effect)];
+  const copies = copiesOf(facts, stack, choices);
+  const told = [...copies, ...moved.map(movedTo), ...transfers.map(({ effect }) => effect)];
   const others = effectsOf({
     live,
     removed: [...removed, ...forgottenServices(facts)],
     wanted,
     staying,
     unselected,
-    isInactive: cast.isInactive,
+    isInactive: match.isInactive,
     renames,
-    displaced: cast.displaced,
+    nameTaken: match.nameTaken,
     swarmBackups: facts.swarmBackups,
     volumes,
     isBesideFiles: (name, label) => inFiles.get(name)?.Labels?.[label] === undefined,
@@ -229,7 +231,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan | Unanswered 
     Inferred: loaded.inferred?.get(Name) ?? [],
     FormerNames: formerNamesOf(Name, renamed.get(Name), entries),
   }));
-  const rest = facts.services.filter(({ Name }) => !inFiles.has(Name) && cast.earlier.has(Name));
+  const rest = facts.services.filter(({ Name }) => !inFiles.has(Name) && match.earlier.has(Name));
   const names = new Map(
     [...sourcesOf(loaded.services)].flatMap((name) => {
       const before = facts.names.get(name);
@@ -254,12 +256,12 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan | Unanswered 
       ...[...kept].map(([name, { Volume }]) => keptUnder(userOf(stack, Volume), name, Volume)),
       ...told,
       ...files.effects,
-      ...twins.map((one) => sharedBy(one, isShared(one))),
+      ...duplicates.map((one) => sharedBy(one, isShared(one))),
       ...others,
       ...returningProtection(facts, wanted, httpsOptions),
     ],
     answered: new Set([
-      ...[...asked].filter((source) => answerFor(source, wishes) === "leave"),
+      ...[...asked].filter((source) => answerFor(source, choices) === "leave"),
       ...files.left,
     ]),
     fresh,

@@ -8,7 +8,7 @@ import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { inOrder } from "../../../contract/views/dependencies.ts";
 import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
-import { findAbsorbed } from "./absorbed.ts";
+import { findSidecarConversions } from "./sidecar-conversions.ts";
 import { planChangedFiles, withDeployedKeys } from "./changed-files.ts";
 import { compareService, inDeployedMode, type Comparison } from "./compare.ts";
 import { withCreatedPaths } from "./created-paths.ts";
@@ -34,7 +34,7 @@ import { planDeployment, type Plan, type Unanswered } from "./planner.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
 import { editConflict } from "./read-kept.ts";
 import { checkRefusedAddresses, withoutAddresses } from "./refused-addresses.ts";
-import { mayPassStorage } from "./replacements.ts";
+import { mayTransferStorage } from "./replacements.ts";
 import { withRetries } from "./retries.ts";
 import type { Deployment } from "./deployment.ts";
 
@@ -111,7 +111,7 @@ function planData(
     stack: files.stack,
     files,
     live,
-    lagging: mayPassStorage(live, stack.services) ? laggingSpecs(snapshot) : [],
+    lagging: mayTransferStorage(live, stack.services) ? laggingSpecs(snapshot) : [],
     // An edit must keep a stop-first that a user has set outside the files.
     running: edit?.base ? [] : runningTasks(snapshot, stack),
     removed,
@@ -228,7 +228,9 @@ export function prepare(
   const overwritten = overwrittenBy(services, snapshot);
   const wanted = new Set([...stack.services, ...(stack.unselected ?? [])].map(nameOf));
   const others = snapshot.Services.filter((one) => !wanted.has(serviceName(one)));
-  const sidecars = new Set(findAbsorbed(others, project.services).map(({ service }) => service));
+  const sidecars = new Set(
+    findSidecarConversions(others, project.services).map(({ service }) => service),
+  );
   const unnamed = others.filter((one) => !sidecars.has(one));
   const kept = notRecreated(deployment, snapshot);
   const scaling = scalingEffects({
@@ -249,7 +251,7 @@ export function prepare(
     pruned: unnamed.filter((one) => plan.pruned.has(serviceName(one))),
     replaced: snapshot.Services.filter((one) => plan.replaced.has(serviceName(one))),
     // An edit that does not touch such a service leaves it as it was deployed.
-    absorbed: findAbsorbed([...sidecars], stack.services),
+    convertedToSidecar: findSidecarConversions([...sidecars], stack.services),
     told: tellNotes(onWarning, plan, services, deployment, snapshot),
   };
 }

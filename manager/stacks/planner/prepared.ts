@@ -1,7 +1,7 @@
 import type { FieldChange, HostAccessChange } from "../../../contract/api/stack-types.ts";
 import type { Stack } from "../../../compose/load.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
-import type { Absorbed } from "./absorbed.ts";
+import type { SidecarConversion } from "./sidecar-conversions.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
 import type { Plan } from "./planner.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
@@ -41,7 +41,7 @@ export interface Prepared {
   readonly pruned: readonly Service[];
   /** They are removed, and a new service gets their name. */
   readonly replaced: readonly Service[];
-  readonly absorbed: readonly Absorbed[];
+  readonly convertedToSidecar: readonly SidecarConversion[];
 }
 
 /** The spec as it is stored. */
@@ -49,8 +49,8 @@ export function versionedSpec(one: PreparedService, versions: FileVersions): Ser
   return one.isAsDeployed ? one.spec : withVersions(one.spec, versions);
 }
 
-export function removedBy({ absorbed, pruned, replaced }: Prepared): readonly Service[] {
-  return [...absorbed.map(({ service }) => service), ...pruned, ...replaced];
+export function removedBy({ convertedToSidecar, pruned, replaced }: Prepared): readonly Service[] {
+  return [...convertedToSidecar.map(({ service }) => service), ...pruned, ...replaced];
 }
 
 /** The project's own networks that do not exist yet. */

@@ -19,7 +19,7 @@ import {
   writesOf,
   type Use,
 } from "../../../contract/views/storage.ts";
-import type { Twins } from "./twins.ts";
+import type { DuplicateWriters } from "./duplicate-writers.ts";
 import { isOwnVolume, type Location } from "../../../compose/volume-names.ts";
 import type { StackQuestion } from "../../../contract/api/stack-types.ts";
 
@@ -37,7 +37,7 @@ export interface DataQuestion {
   readonly kind: "data";
   readonly service: string;
   /** The service that has the data, if the files do not show whether `service` continues it; otherwise empty. */
-  readonly doubtful: string;
+  readonly possiblePredecessor: string;
   readonly from: Use;
   readonly to: Use;
   /** Whether a database is led to another directory of the same storage. Only a user can move its files there. */
@@ -49,11 +49,11 @@ export interface DataQuestion {
 }
 
 /** Two services of the files would run one program on the same storage. */
-export interface TwinQuestion extends Twins {
-  readonly kind: "twin";
+export interface DuplicateWriterQuestion extends DuplicateWriters {
+  readonly kind: "duplicate-writer";
 }
 
-export type Question = WriterQuestion | DataQuestion | TwinQuestion;
+export type Question = WriterQuestion | DataQuestion | DuplicateWriterQuestion;
 
 export type DataAnswer = "keep" | "leave";
 
@@ -174,16 +174,18 @@ export function dataQuestions(
   const questions = changed.map((pair): DataQuestion => {
     const { service, before, from, to, isDatabase = false } = pair;
     const kept = unclear.has(to.source) ? undefined : keptLocation(stack.name, pair);
-    const doubtful = predecessors.has(service) ? "" : nameOf(before);
+    const possiblePredecessor = predecessors.has(service) ? "" : nameOf(before);
     const isWithin = isDatabase && from.source === to.source;
-    return { kind: "data", service, doubtful, from, to, isWithin, kept };
+    return { kind: "data", service, possiblePredecessor, from, to, isWithin, kept };
   });
   // Any number of new services may resemble an old one, and the answer is the same for all.
-  const doubts = groupBy(
-    questions.filter(({ doubtful }) => doubtful),
+  const byStorage = groupBy(
+    questions.filter(({ possiblePredecessor }) => possiblePredecessor),
     ({ from }) => from.source,
   );
-  return questions.filter((one) => !one.doubtful || doubts.get(one.from.source)?.[0] === one);
+  return questions.filter(
+    (one) => !one.possiblePredecessor || byStorage.get(one.from.source)?.[0] === one,
+  );
 }
 
 function useText({ source, subpath }: Use): string {
@@ -193,17 +195,17 @@ function useText({ source, subpath }: Use): string {
 
 /** What is in doubt, as a sentence. */
 export function questionText(question: Question): string {
-  if (question.kind === "twin" && question.service === question.other)
+  if (question.kind === "duplicate-writer" && question.service === question.other)
     return `The replicas of ${question.service} would each run a database server on ${storageText(question.source)}, which damages it.`;
-  if (question.kind === "twin")
+  if (question.kind === "duplicate-writer")
     return `Services ${question.service} and ${question.other} would run the same program on ${storageText(question.source)} at once, which damages a database.`;
   if (question.kind === "data") {
-    const { service, doubtful, from, to } = question;
+    const { service, possiblePredecessor, from, to } = question;
     if (question.isFile)
       return `Service ${service} has changed ${from.target}, which is now in ${storageText(from.source)}, and the files put something else there.`;
     if (isRetargeted(question))
       return `Service ${service} would have its data in ${useText(from)} at ${to.target}, and no longer at ${from.target}.`;
-    const data = doubtful ? `the data of ${doubtful}` : "its data";
+    const data = possiblePredecessor ? `the data of ${possiblePredecessor}` : "its data";
     return `Service ${service} would get ${useText(to)}${to.target && ` at ${to.target}`}, instead of ${data} in ${useText(from)}.`;
   }
   const { service, leftOver, source, isRename } = question;
@@ -212,7 +214,7 @@ export function questionText(question: Question): string {
 }
 
 function adviceFor(question: Question): string {
-  if (question.kind === "twin") {
+  if (question.kind === "duplicate-writer") {
     const [fix, who] =
       question.service === question.other
         ? ["Run one replica, or give each a volume of its own", "all"]
@@ -221,7 +223,7 @@ function adviceFor(question: Question): string {
   }
   if (question.kind === "writer")
     return `To remove ${question.leftOver} first, add --prune (or --remove-orphans). Keep it in the files only if both may write at once, which databases must not.`;
-  const { service, doubtful, from, to, isWithin, kept } = question;
+  const { service, possiblePredecessor, from, to, isWithin, kept } = question;
   const flag = (answer: DataAnswer): string => `--data ${shellWord(`${from.source}=${answer}`)}`;
   const leave = `To leave the data behind, add ${flag("leave")}.`;
   if (question.isFile)
@@ -229,8 +231,8 @@ function adviceFor(question: Question): string {
       `To see the changed file: swarm service exec ${shellWord(service)} cat ${shellWord(from.target)}. ` +
       `${kept ? `To go on with it instead of yours, add ${flag("keep")}. ` : ""}To replace it with yours, add ${flag("leave")}.`
     );
-  if (doubtful)
-    return `If ${service} is the new name of ${doubtful}, deploy that change alone first. ${leave}`;
+  if (possiblePredecessor)
+    return `If ${service} is the new name of ${possiblePredecessor}, deploy that change alone first. ${leave}`;
   if (isRetargeted(question))
     return `If it looks for its data there, add ${flag("keep")}. Otherwise undo that edit.`;
   if (isWithin || (kept && to.isBind))

@@ -21,19 +21,19 @@ export function programOf(spec: ServiceSpec): string {
 }
 
 /** A sign that two specs are of one service. They show it if they share one of its keys. */
-type Sign = (spec: ServiceSpec) => readonly string[];
+type RenameEvidence = (spec: ServiceSpec) => readonly string[];
 
-export const sameProgramAndData: Sign = (spec) =>
+export const sameProgramAndData: RenameEvidence = (spec) =>
   writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
 
 /** Built images have no name to compare, so the names of their variables have to agree too. */
-const sameProgram: Sign = (spec) => {
+const sameProgram: RenameEvidence = (spec) => {
   const { Env = [] } = spec.TaskTemplate.ContainerSpec ?? {};
   const variables = repositoryOf(spec) ? [] : Env.map((one) => one.replace(/=.*/s, ""));
   return [`${programOf(spec)} ${variables.toSorted().join()}`];
 };
 
-const sameProgramAndPlace: Sign = (spec) =>
+const sameProgramAndPlace: RenameEvidence = (spec) =>
   writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`);
 
 /** Like {@link sameProgramAndData}, but the options of a command may differ. What follows `-c` is a command itself. */
@@ -50,10 +50,10 @@ export function sameServerAndData(spec: ServiceSpec): readonly string[] {
 }
 
 /** Only these outweigh a name that has stayed in the files. */
-const STRONG_SIGNS: readonly Sign[] = [sameProgramAndData, sameProgramAndPlace];
+const STRONG_EVIDENCE: readonly RenameEvidence[] = [sameProgramAndData, sameProgramAndPlace];
 
 /** The strongest first. */
-const SIGNS: readonly Sign[] = [
+const EVIDENCE: readonly RenameEvidence[] = [
   sameProgramAndData,
   (spec) => writesOf(spec).map(({ place, source }) => `${repositoryOf(spec)} ${place} ${source}`),
   sameProgramAndPlace,
@@ -71,10 +71,10 @@ const SIGNS: readonly Sign[] = [
 export function findRenames(
   added: readonly ServiceSpec[],
   gone: readonly ServiceSpec[],
-  signs: readonly Sign[] = SIGNS,
+  evidence: readonly RenameEvidence[] = EVIDENCE,
 ): ReadonlyMap<string, ServiceSpec> {
   const renames = new Map<string, ServiceSpec>();
-  for (const keysOf of gone.length > 0 ? signs : []) {
+  for (const keysOf of gone.length > 0 ? evidence : []) {
     const paired = new Set(renames.values());
     const entries = (specs: readonly ServiceSpec[]) =>
       specs.flatMap((spec) => [...new Set(keysOf(spec))].map((key) => ({ key, spec })));
@@ -97,7 +97,7 @@ export interface Succession {
   /** The former spec by the new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
   /** The earlier specs whose names now belong to other services, as when two services exchange their names. */
-  readonly displaced: ReadonlySet<ServiceSpec>;
+  readonly nameTaken: ReadonlySet<ServiceSpec>;
 }
 
 /**
@@ -126,7 +126,7 @@ export function findSuccession(
   const olds = changed.map(({ old }) => old);
   const news = [...added, ...changed.map(({ spec }) => spec)];
   const moves = new Map(
-    [...findRenames(news, [...gone, ...olds], STRONG_SIGNS)].filter(
+    [...findRenames(news, [...gone, ...olds], STRONG_EVIDENCE)].filter(
       ([name, former]) => earlier.has(name) || olds.includes(former),
     ),
   );
@@ -138,6 +138,6 @@ export function findSuccession(
   );
   return {
     renames: new Map([...moves, ...others]),
-    displaced: new Set(parted.map(({ old }) => old)),
+    nameTaken: new Set(parted.map(({ old }) => old)),
   };
 }

@@ -23,7 +23,7 @@ function writersIn(specs: readonly ServiceSpec[]): readonly Writer[] {
 const keyOf = ({ name, source }: Writer): string => `${name} ${source}`;
 
 /** Whether a service begins to write to some storage, while one that may have written to it before stays. */
-export function mayPassStorage(
+export function mayTransferStorage(
   live: readonly ServiceSpec[],
   wanted: readonly ServiceSpec[],
 ): boolean {
@@ -45,7 +45,7 @@ function writesAlone(spec: ServiceSpec, source: string): boolean {
  * One effect for each storage that passes from a deployed service to another, with the service that gives it up.
  * @param lagging the specs that tasks have or may return to, which differ from `live` during an update
  */
-export function findPassings(
+export function findStorageTransfers(
   live: readonly ServiceSpec[],
   lagging: readonly ServiceSpec[],
   wanted: readonly ServiceSpec[],
@@ -57,11 +57,11 @@ export function findPassings(
   const earlier = new Map(writersIn([...live, ...lagging]).map((one) => [keyOf(one), one]));
   return [...earlier.values()].flatMap(({ name, source }) => {
     const spec = deployed.get(name);
-    const heirs = next.get(source);
-    if (!spec || !heirs || !names.has(name) || !writesAlone(spec, source)) return [];
+    const newWriters = next.get(source);
+    if (!spec || !newWriters || !names.has(name) || !writesAlone(spec, source)) return [];
     // Storage that one of its writers keeps is meant to be shared.
-    if (heirs.some((one) => one.name === name || had.has(keyOf(one)))) return [];
-    const Service = heirs[0].name;
+    if (newWriters.some((one) => one.name === name || had.has(keyOf(one)))) return [];
+    const Service = newWriters[0].name;
     const Text = `${Service} takes over ${storageText(source)} once ${name} has stopped. For that, ${name} is removed and created again`;
     const effect: PlanEffect = {
       Kind: "data",

@@ -10,7 +10,7 @@ import { isStopped } from "../../../contract/views/stopped.ts";
 import { closedSites, effectsOf, sharedBy, switchedBy } from "./effects.ts";
 import { dataQuestions, questionText, type DataQuestion } from "./questions.ts";
 import { findRenames } from "./renames.ts";
-import { findPassings } from "./replacements.ts";
+import { findStorageTransfers } from "./replacements.ts";
 import {
   byName,
   contentOf,
@@ -19,7 +19,7 @@ import {
   storageText,
   writesOf,
 } from "../../../contract/views/storage.ts";
-import { findTwins, type Twins } from "./twins.ts";
+import { findDuplicateWriters, type DuplicateWriters } from "./duplicate-writers.ts";
 import { type ErrorDetails } from "../../../lib/errors.ts";
 import { isInComposeMode } from "../../../contract/views/mode.ts";
 import { isDirectoryVolume } from "../../../contract/directory-volume.ts";
@@ -69,29 +69,29 @@ export function specsAfter({
 }
 
 /** The services that would begin to run one program on one storage, and of which one returns. */
-function returningTwins(
+function returningDuplicates(
   { live, returning }: RollbackFacts,
   wanted: readonly ServiceSpec[],
   predecessors: ReadonlyMap<string, ServiceSpec>,
-): readonly Twins[] {
+): readonly DuplicateWriters[] {
   const [names, deployed] = [byName(returning), byName(live)];
   const servers = secondServers(
     wanted.map((spec) => ({ spec, before: deployed.get(nameOf(spec)), isRollback: true })),
   );
   // The leader looks at a stopped database when it is started.
   const active = wanted.filter((spec) => !isStopped(spec) || databaseFilesOf(spec).length === 0);
-  return findTwins(active, predecessors, servers).filter(
+  return findDuplicateWriters(active, predecessors, servers).filter(
     ({ service, other }) => names.has(service) || names.has(other),
   );
 }
 
 /** After renames, a mixed result can have a service under both its names. */
-function isRefused({ returning, isMixed }: RollbackFacts, pair: Twins): boolean {
+function isRefused({ returning, isMixed }: RollbackFacts, pair: DuplicateWriters): boolean {
   const returns = (name: string): boolean => returning.some((spec) => nameOf(spec) === name);
   return pair.isRefused || (isMixed && returns(pair.service) !== returns(pair.other));
 }
 
-function twinObstacle({ service, other, source }: Twins): Obstacle {
+function duplicateWriterObstacle({ service, other, source }: DuplicateWriters): Obstacle {
   const who = service === other ? `the replicas of ${service}` : `${service} and ${other}`;
   return {
     text: `${who} would run the same program on ${storageText(source)} at once`,
@@ -174,16 +174,16 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
     [...missing.keys()],
     removed.filter((spec) => !continued.has(spec)),
   );
-  const twins = returningTwins(facts, wanted, predecessors);
+  const duplicates = returningDuplicates(facts, wanted, predecessors);
   const obstacles: readonly Obstacle[] = [
     // A service that gives up storage is only updated, so its old task would go on writing.
-    ...findPassings(live, lagging, wanted).map(
-      ({ from, effect: { Service: heir, Subject } }): Obstacle => ({
-        text: `${heir} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
-        details: { reason: "second-writer", name: Subject, service: heir, other: from },
+    ...findStorageTransfers(live, lagging, wanted).map(
+      ({ from, effect: { Service: writer, Subject } }): Obstacle => ({
+        text: `${writer} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
+        details: { reason: "second-writer", name: Subject, service: writer, other: from },
       }),
     ),
-    ...twins.filter((one) => isRefused(facts, one)).map(twinObstacle),
+    ...duplicates.filter((one) => isRefused(facts, one)).map(duplicateWriterObstacle),
     ...[...missing].flatMap(([former, why]): Obstacle | [] => {
       const spec = ended.get(nameOf(former));
       if (!spec) return [];
@@ -203,9 +203,9 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
     Kind === "data" &&
     Action === "keep" &&
     untold.some(({ service, from }) => service === Service && from.source === Subject);
-  const copies = twins
+  const copies = duplicates
     .filter(({ isLikelyWrong }) => isLikelyWrong && wanted.some(isInComposeMode))
-    .map((one) => ({ kind: "twin" as const, ...one }));
+    .map((one) => ({ kind: "duplicate-writer" as const, ...one }));
   return {
     obstacles,
     questions: [
@@ -214,7 +214,7 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
     ],
     renames,
     effects: [
-      ...twins.map((one) => sharedBy(one, false)),
+      ...duplicates.map((one) => sharedBy(one, false)),
       ...untold.map(switchedBy),
       ...effects.filter((one) => !isOverruled(one)),
       ...closedSites(live, wanted),

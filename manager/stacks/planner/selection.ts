@@ -3,8 +3,8 @@ import { keepsRunning } from "../../../contract/database.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { answerData } from "./answers.ts";
-import { castOf, type Cast } from "./matching.ts";
-import type { Facts, Wishes } from "./facts.ts";
+import { matchServices, type ServiceMatch } from "./matching.ts";
+import type { Facts, DeployChoices } from "./facts.ts";
 import { questionText } from "./questions.ts";
 import {
   byName,
@@ -15,25 +15,28 @@ import {
 } from "../../../contract/views/storage.ts";
 
 /** @throws SwarmError `failed-precondition` if the files pass storage from a service that is left as it is to one that is deployed */
-export function checkPassings({ name, services, unselected = [] }: Stack, cast: Cast): void {
+export function checkStorageTransfers(
+  { name, services, unselected = [] }: Stack,
+  match: ServiceMatch,
+): void {
   const inFiles = byName(unselected);
-  const receivers = new Map(
+  const newWriters = new Map(
     services.flatMap((spec) => {
-      const before = cast.live.get(nameOf(spec));
+      const before = match.live.get(nameOf(spec));
       const had = new Set((before ? writesOf(before) : []).map(({ source }) => source));
       return writesOf(spec).flatMap(({ source }) =>
         had.has(source) ? [] : [[source, spec] as const],
       );
     }),
   );
-  for (const giver of cast.unselected.filter(keepsRunning)) {
-    const next = inFiles.get(nameOf(giver));
+  for (const oldWriter of match.unselected.filter(keepsRunning)) {
+    const next = inFiles.get(nameOf(oldWriter));
     const kept = new Set((next ? writesOf(next) : []).map(({ source }) => source));
-    for (const { source } of writesOf(giver)) {
-      const receiver = receivers.get(source);
-      if (!receiver || kept.has(source)) continue;
+    for (const { source } of writesOf(oldWriter)) {
+      const newWriter = newWriters.get(source);
+      if (!newWriter || kept.has(source)) continue;
       throw failedPrecondition(
-        `stack ${name} was not deployed: the files pass ${storageText(source)} from ${nameOf(giver)} to ${nameOf(receiver)}, ` +
+        `stack ${name} was not deployed: the files pass ${storageText(source)} from ${nameOf(oldWriter)} to ${nameOf(newWriter)}, ` +
           `and both would write to it. Name both services, or none`,
       );
     }
@@ -50,7 +53,7 @@ export function continuedLater(facts: Facts): ReadonlySet<string> {
   const { unselected } = facts.stack;
   if (!unselected) return new Set();
   const mounted = sourcesOf(unselected);
-  const renamed = [...castOf(withAllServices(facts)).renames.values()].filter((spec) =>
+  const renamed = [...matchServices(withAllServices(facts)).renames.values()].filter((spec) =>
     writesOf(spec).some(({ source }) => mounted.has(source)),
   );
   return new Set([...unselected, ...renamed].map(nameOf));
@@ -61,7 +64,7 @@ export function continuedLater(facts: Facts): ReadonlySet<string> {
  * @param selected the services to deploy, with the volumes that they would get
  * @throws SwarmError `failed-precondition` if the files give a service that is left as it is such a volume
  */
-export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: Wishes): void {
+export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: DeployChoices): void {
   const { stack, live } = facts;
   if (!stack.unselected) return;
   const all = withAllServices(facts);
@@ -72,7 +75,7 @@ export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: Wi
     sourcesOf(selected.services),
     sourcesOf(live),
   ];
-  const hidden = answerData(all, castOf(all), { data: left }).open.find(
+  const hidden = answerData(all, matchServices(all), { data: left }).open.find(
     ({ service, to }) => others.has(service) && mounted.has(to.source) && !old.has(to.source),
   );
   if (hidden)

@@ -6,16 +6,16 @@ import { serviceName } from "../../../contract/views/swarm.ts";
 import { localVolumes } from "../../../contract/views/volumes.ts";
 
 /** A service that is removed because a sidecar of `owner` replaces it. */
-export interface Absorbed<S = Service> {
+export interface SidecarConversion<S = Service> {
   readonly service: S;
   readonly owner: ServiceSpec;
 }
 
 /** Those of `services` that `specs` have as sidecars. */
-export function findAbsorbed<S extends Pick<Service, "Spec">>(
+export function findSidecarConversions<S extends Pick<Service, "Spec">>(
   services: readonly S[],
   specs: readonly ServiceSpec[],
-): readonly Absorbed<S>[] {
+): readonly SidecarConversion<S>[] {
   const byName = new Map(services.map((service) => [service.Spec.Name, service]));
   return specs.flatMap((owner) =>
     sidecarsIn(owner).flatMap(({ Name }) => {
@@ -26,12 +26,12 @@ export function findAbsorbed<S extends Pick<Service, "Spec">>(
 }
 
 /** What the plan and the deployment say about it. */
-export function absorbedWarning({ service, owner }: Absorbed): string {
+export function sidecarConversionWarning({ service, owner }: SidecarConversion): string {
   return `Service ${serviceName(service)} becomes a sidecar in each task of ${owner.Name}, and is removed as a service. Its clients must connect to ${owner.Name}. To keep it as it is, remove its network_mode.`;
 }
 
 /** Why a deployment must not replace it; undefined if it may. */
-export function whyNotAbsorbed({ service, owner }: Absorbed): string | undefined {
+export function whyNotConverted({ service, owner }: SidecarConversion): string | undefined {
   const name = serviceName(service);
   const mounted = new Set(localVolumes(owner));
   const volumes = localVolumes(service.Spec).filter((volume) => mounted.has(volume));

@@ -7,7 +7,7 @@ import { groupBy } from "../../../lib/group-by.ts";
 import { programOf, repositoryOf } from "./renames.ts";
 import { nameOf, writesOf } from "../../../contract/views/storage.ts";
 
-export interface Twins extends SecondServer {
+export interface DuplicateWriters extends SecondServer {
   /** Whether they are servers of a known database, or exact copies, to which no user has agreed. Others may be workers for two queues. */
   readonly isLikelyWrong: boolean;
 }
@@ -52,12 +52,15 @@ interface Writer {
  * workers, and a program has proved harmless if both have written there before.
  * @param predecessors the spec that each service continues, by its name
  */
-export function findTwins(
+export function findDuplicateWriters(
   specs: readonly ServiceSpec[],
   predecessors: ReadonlyMap<string, ServiceSpec>,
   servers: readonly SecondServer[],
-): readonly Twins[] {
-  const found: Twins[] = servers.map((one) => ({ ...one, isLikelyWrong: !one.isAgreed }));
+): readonly DuplicateWriters[] {
+  const found: DuplicateWriters[] = servers.map((one) => ({
+    ...one,
+    isLikelyWrong: !one.isAgreed,
+  }));
   const named = new Set(servers.map(({ service }) => service));
   for (const { keysOf, isLikelyWrong } of LIKENESSES) {
     const writers = specs.filter(keepsRunning).flatMap((spec) => {

@@ -8,7 +8,7 @@ import type { Draft } from "../service-writes.ts";
 import { withoutOutdated } from "./outdated.ts";
 
 /** Refuses a new mount of a name that stands for another volume in the service's stack. */
-export function checkKeptVolumes(view: StoreView, { service, stored, isRollback }: Draft): void {
+export function checkReusedVolumes(view: StoreView, { service, stored, isRollback }: Draft): void {
   const stack = view.stack.get(labelOf(service.spec, STACK_LABEL));
   if (isRollback || !stack?.spec?.volumes.some(({ name, volume }) => name !== volume)) return;
   const volumes = withoutOutdated(view, stack, 0).spec?.volumes ?? [];
@@ -17,11 +17,11 @@ export function checkKeptVolumes(view: StoreView, { service, stored, isRollback 
     ...volumeSources(stored?.spec?.task),
   ]);
   const added = volumeSources(service.spec?.task).filter((source) => !real.has(source));
-  const kept = volumes.find(({ name }) => added.includes(name));
-  if (kept)
+  const reused = volumes.find(({ name }) => added.includes(name));
+  if (reused)
     throw failedPrecondition(
-      `service ${nameOf(service)} would get an empty volume ${kept.name}, because stack ${stack.id} keeps that data in the volume ` +
-        `${kept.volume}: deploy it with the swarm command, or mount that volume`,
-      { details: { reason: "data-elsewhere", name: kept.volume } },
+      `service ${nameOf(service)} would get an empty volume ${reused.name}, because stack ${stack.id} keeps that data in the volume ` +
+        `${reused.volume}: deploy it with the swarm command, or mount that volume`,
+      { details: { reason: "data-elsewhere", name: reused.volume } },
     );
 }
