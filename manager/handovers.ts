@@ -1,4 +1,7 @@
-/** Switches a site or port to its receiver when that is ready, and then lets the giver go (docs/decisions/0037-stack-records.md). */
+/**
+ * Drives handovers: switches each site or port to its target service once that is ready, and then lets the source
+ * service's tasks stop (docs/decisions/0037-stack-records.md).
+ */
 import { isDeepStrictEqual } from "node:util";
 import { isSwarmError } from "../lib/errors.ts";
 import { claims, HANDOVER_MS_MAX, isOpen, publishesAlike } from "../model/handover.ts";
@@ -16,68 +19,76 @@ import { hostsOf, proxyOf } from "./sites/site-lookup.ts";
 import type { StoreView } from "./store/tables.ts";
 import type { Transaction } from "./store/transaction.ts";
 
-/** A step depends on tasks, nodes, services and proxies. Hand-overs are rare and short, so they are polled instead. */
+/**
+ * The polling interval. Progress depends on tasks, nodes, services and proxies, and handovers are rare and short, so
+ * events are not followed.
+ */
 const CHECK_MS = 250;
 
-/** How long the giver stays after a switch, for the connections that were on their way to it. */
+/** How long the source's tasks keep running after a switch, for connections that are already on their way. */
 const DRAIN_MS = 2_000;
 
-/** How long it stays for a proxy that has not taken the new route. */
+/** How long the source's tasks keep running at most, if a proxy has not loaded the new route. */
 const DRAIN_MS_MAX = 30_000;
 
-/** Whether no service has taken the passage's site or port, and no other owner its name. */
-function isUnclaimed(view: StoreView, handover: Handover, passage: Passage): boolean {
-  if (passage.entrance !== "site")
-    return ![...view.service.all()].some(({ spec }) => claims(spec, passage));
-  return overlapping(view.service, passage.site.name).every(
-    ({ spec }) => !claims(spec, passage) && ownerOf(spec) === ownerOf(handover),
+/** Whether no service has taken the item's site or port, and no other owner has taken the site's host name. */
+function isUnclaimed(view: StoreView, handover: Handover, item: Passage): boolean {
+  if (item.entrance !== "site")
+    return ![...view.service.all()].some(({ spec }) => claims(spec, item));
+  return overlapping(view.service, item.site.name).every(
+    ({ spec }) => !claims(spec, item) && ownerOf(spec) === ownerOf(handover),
   );
 }
 
-/** Whether the receiver serves, or is not meant to. Its older tasks do not count: they were not made for this traffic. */
-function isReady(view: StoreView, receiver: Service): boolean {
-  if (receiver.spec?.stopped) return true;
-  if (receiver.spec?.mode === "replicated" && replicasOf(receiver) === 0) return true;
+/**
+ * Whether the target service has a serving task, or is meant to have none. Tasks of an older spec do not count: they
+ * were not created for this traffic.
+ */
+function isReady(view: StoreView, target: Service): boolean {
+  if (target.spec?.stopped) return true;
+  if (target.spec?.mode === "replicated" && replicasOf(target) === 0) return true;
   const isCurrent = upToDate(() => view);
-  return [...view.task.by("running", receiver.id)].some(
+  return [...view.task.by("running", target.id)].some(
     (task) => serves(task, (id) => view.node.get(id)) && isCurrent(task),
   );
 }
 
-function keepsWaiting(view: StoreView, handover: Handover, passage: Passage): boolean {
-  const receiver = view.service.get(passage.receiverId);
-  if (!receiver || ownerOf(receiver.spec) !== ownerOf(handover)) return false;
-  if (claims(receiver.spec, passage))
-    return publishesAlike(receiver.spec, passage) && !isReady(view, receiver);
-  // The rollback of a failed update has taken the site or port from the receiver too. Nobody has asked for its end.
-  const hasFailed = isRolledBack(receiver) && Boolean(receiver.updateStatus?.failure);
-  return hasFailed && isUnclaimed(view, handover, passage);
+function keepsWaiting(view: StoreView, handover: Handover, item: Passage): boolean {
+  const target = view.service.get(item.receiverId);
+  if (!target || ownerOf(target.spec) !== ownerOf(handover)) return false;
+  if (claims(target.spec, item)) return publishesAlike(target.spec, item) && !isReady(view, target);
+  // The rollback of a failed update has removed the site or port from the target too. No user asked for that, so the
+  // source keeps serving it.
+  const hasFailed = isRolledBack(target) && Boolean(target.updateStatus?.failure);
+  return hasFailed && isUnclaimed(view, handover, item);
 }
 
-/** Whether all proxies have the present routes of the passage's name. Tasks that stop wait for the nodes' maps by themselves. */
-function isLoaded(view: StoreView, passage: Passage): boolean {
+/**
+ * Whether all proxies have loaded the current routes for the item's host name. Always true for a port: stopping tasks
+ * wait for the nodes' network maps anyway.
+ */
+function isLoaded(view: StoreView, item: Passage): boolean {
   const proxy = proxyOf(view);
-  if (!proxy || passage.entrance !== "site") return true;
-  const { name } = passage.site;
+  if (!proxy || item.entrance !== "site") return true;
+  const { name } = item.site;
   return (
     proxy.status?.served[name] === hostsOf(view, proxy).find((one) => one.name === name)?.digest
   );
 }
 
-/** The passages of `handover` after its next step. */
-function nextPassages(view: StoreView, handover: Handover, nowMs: number): readonly Passage[] {
+/** The items of `handover` after its next step. Finished items are dropped. */
+function nextItems(view: StoreView, handover: Handover, nowMs: number): readonly Passage[] {
   // The clock of an earlier leader may have been ahead.
   const since = (timeMs: number): number => Math.abs(nowMs - timeMs);
-  return handover.passages.flatMap((passage) => {
-    if (!isPossible(view, handover.id, passage)) return [];
-    if (isOpen(passage)) {
-      const waits =
-        since(passage.beganAtMs) < HANDOVER_MS_MAX && keepsWaiting(view, handover, passage);
-      return waits ? passage : { ...passage, switchedAtMs: nowMs };
+  return handover.passages.flatMap((item) => {
+    if (!isPossible(view, handover.id, item)) return [];
+    if (isOpen(item)) {
+      const waits = since(item.beganAtMs) < HANDOVER_MS_MAX && keepsWaiting(view, handover, item);
+      return waits ? item : { ...item, switchedAtMs: nowMs };
     }
-    const drainedMs = since(passage.switchedAtMs);
-    const isOver = drainedMs >= DRAIN_MS_MAX || (drainedMs >= DRAIN_MS && isLoaded(view, passage));
-    return isOver ? [] : passage;
+    const drainedMs = since(item.switchedAtMs);
+    const isOver = drainedMs >= DRAIN_MS_MAX || (drainedMs >= DRAIN_MS && isLoaded(view, item));
+    return isOver ? [] : item;
   });
 }
 
@@ -87,7 +98,7 @@ export function runHandovers(modules: WithStore<"clock">, signal: AbortSignal): 
   const step = (tx: Transaction): void => {
     for (const handover of tx.view.handover.all()) {
       const passages = isolation.attempt(handover.id, () =>
-        nextPassages(tx.view, handover, clock.now()),
+        nextItems(tx.view, handover, clock.now()),
       );
       if (!passages) continue;
       if (passages.length === 0) tx.remove("handover", handover);
@@ -103,7 +114,7 @@ export function runHandovers(modules: WithStore<"clock">, signal: AbortSignal): 
       try {
         await store.update(step, inner);
       } catch (error) {
-        // Deployments have come in between.
+        // Concurrent deployments have changed the handovers. The next poll tries again.
         if (!isSwarmError(error, "out-of-sequence", "not-found")) throw error;
       }
       return CHECK_MS;

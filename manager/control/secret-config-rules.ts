@@ -82,14 +82,14 @@ export function removeUnused(noun: Noun, tx: Transaction, ref: string, view = tx
       `${noun} '${name}' is kept for a rollback of the following ${nounOf(rollback)}, until the update there ` +
         `has completed: ${namesOf(rollback)}. "docker service inspect --pretty" shows how far it is`,
     );
-  const giver = [...view.handover.all()].find(
+  const source = [...view.handover.all()].find(
     ({ https, passages }) =>
       siteSecretIds(https).includes(object.id) &&
       passages.some((one) => isOpen(one) && view.service.get(one.receiverId)),
   );
-  if (giver)
+  if (source)
     throw invalid(
-      `${noun} '${name}' is in use by a site that the old tasks of ${giver.annotations?.name} still serve: see swarm proxy ls`,
+      `${noun} '${name}' is in use by a site that the old tasks of ${source.annotations?.name} still serve: see swarm proxy ls`,
       { details: { reason: "in-use", kind: noun, name } },
     );
   tx.remove(noun, object);

@@ -3,7 +3,7 @@ import { Timeline } from "../../lib/timeline.ts";
 import type { NodeLookup } from "../../model/task-state.ts";
 import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
 import type { Controller, WithStore } from "../store/controller.ts";
-import { passageOf } from "../store/handover-lookup.ts";
+import { handoverItemOf } from "../store/handover-lookup.ts";
 import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -112,7 +112,7 @@ export class ServiceController implements Controller {
     } else if (event.kind === "volumeCopy") {
       this.#markWaiting(event.object);
     } else if (event.kind === "handover") {
-      this.#markGiver(event.object.id);
+      this.#markHandoverSource(event.object.id);
     } else if (event.kind === "cluster" && event.object.spec !== event.old?.spec) {
       // The grace periods may have changed.
       for (const service of this.#modules.store.view.service.all()) this.#markOwned(service);
@@ -217,7 +217,7 @@ export class ServiceController implements Controller {
     draft.clearTriggers();
     draft.widenFor(tasks.size);
     if (!service || service.pendingDelete) {
-      planRemoval(tasks, draft, (task) => Boolean(passageOf(view, task)));
+      planRemoval(tasks, draft, (task) => Boolean(handoverItemOf(view, task)));
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
       const ctx = contextOf(service, view, time.nowMs, this.#timeline);
@@ -269,7 +269,7 @@ export class ServiceController implements Controller {
       this.#markDependents(task.serviceAnnotations?.name ?? "");
     const service = this.#modules.store.view.service.get(task.serviceId);
     if (!service && this.#modules.store.view.handover.get(task.serviceId))
-      this.#markGiver(task.serviceId);
+      this.#markHandoverSource(task.serviceId);
     if (!service || !this.#owns(service)) return;
     const awaitsRunning = this.#triggers.get(service.id)?.awaitsRunning ?? false;
     if (isTaskChange(event, awaitsRunning, this.#node)) this.#markAfterRest(service.id);
@@ -280,7 +280,7 @@ export class ServiceController implements Controller {
     const { view } = this.#modules.store;
     for (const task of view.task.by("node", event.object.id)) {
       this.#tables.get(task.serviceId)?.review(task);
-      if (view.handover.get(task.serviceId)) this.#markGiver(task.serviceId);
+      if (view.handover.get(task.serviceId)) this.#markHandoverSource(task.serviceId);
       this.#markDependents(task.serviceAnnotations?.name ?? "");
       if (!this.#mode.perNode) this.#markOwned(view.service.get(task.serviceId));
     }
@@ -298,7 +298,7 @@ export class ServiceController implements Controller {
   }
 
   /** A removed service has no mode any more, so its tasks are strays. */
-  #markGiver(id: string): void {
+  #markHandoverSource(id: string): void {
     const service = this.#modules.store.view.service.get(id);
     if (service ? this.#owns(service) : this.#mode.endsStrays) this.#dirty.add(id, true);
   }

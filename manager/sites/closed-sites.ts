@@ -16,8 +16,8 @@ export const closedFileOf = (site: Site): string => `closed@${keyOf(site)}`;
 /** Beside the other file, it chooses the page. */
 export const maintenanceFileOf = (site: Site): string => `maintenance@${keyOf(site)}`;
 
-export function isClosed({ maintenance, giver, service }: Route): boolean {
-  return Boolean(maintenance) || (!giver && isStoppedOrAtZero(service));
+export function isClosed({ maintenance, source, service }: Route): boolean {
+  return Boolean(maintenance) || (!source && isStoppedOrAtZero(service));
 }
 
 /** Files are written in this order, and removed by the alphabet, so maintenance never shows the other page. */

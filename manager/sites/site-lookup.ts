@@ -42,7 +42,7 @@ export interface Route extends Site {
   /** The service's virtual address on the proxy's network; empty until it has one. */
   readonly address: string;
   /** Set while the address and the port are still those of the service that had the site before. */
-  readonly giver?: { readonly handover: Handover; readonly passage: Passage };
+  readonly source?: { readonly handover: Handover; readonly item: Passage };
   readonly maintenance?: SiteMaintenance;
 }
 
@@ -104,8 +104,8 @@ export function protectorsOf(
 ): Readonly<Record<keyof Guard, Protector | undefined>> {
   const all = urlsAbove(route)
     .flatMap((url) => routes.get(url) ?? [])
-    .flatMap(({ path, service, giver }) =>
-      [service.spec?.https, giver?.handover.https].flatMap((https) =>
+    .flatMap(({ path, service, source }) =>
+      [service.spec?.https, source?.handover.https].flatMap((https) =>
         https ? { path, https } : [],
       ),
     );
@@ -160,28 +160,28 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
 }
 
 /** A certificate that is gone must not keep the configuration from the other sites. */
-function giverOptions(view: StoreView, { https }: Handover): Handover["https"] {
+function sourceOptions(view: StoreView, { https }: Handover): Handover["https"] {
   return https?.certificate && !view.secret.get(https.certificateId)
     ? { ...https, certificate: "" }
     : https;
 }
 
 /** Leads the sites that are being handed over to their givers. */
-function leadToGivers(view: StoreView, byName: Map<string, Route[]>): void {
+function routeToHandoverSources(view: StoreView, byName: Map<string, Route[]>): void {
   for (const handover of view.handover.all())
-    for (const passage of handover.passages) {
-      if (passage.entrance !== "site" || !isOpen(passage)) continue;
-      const { site } = passage;
+    for (const item of handover.passages) {
+      if (item.entrance !== "site" || !isOpen(item)) continue;
+      const { site } = item;
       const routes = byName.get(site.name) ?? [];
       const claimed = routes.find(({ path }) => path === site.path);
       // After a failed receiver was rolled back, no service has the site.
       const spec = make("ServiceSpec", {
         annotations: handover.annotations,
-        https: giverOptions(view, handover),
+        https: sourceOptions(view, handover),
       });
       const service = claimed?.service ?? make("Service", { id: handover.id, spec });
       const [address = ""] = handover.virtualIp?.addr.split("/") ?? [];
-      const route = { ...site, service, address, giver: { handover, passage } };
+      const route = { ...site, service, address, source: { handover, item } };
       byName.set(site.name, [...routes.filter((one) => one !== claimed), route]);
     }
 }
@@ -211,7 +211,7 @@ export function hostsOf(view: StoreView, { networkId, maintenance }: Proxy): rea
     for (const site of sitesOf(service.spec))
       byName.set(site.name, [...(byName.get(site.name) ?? []), { ...site, service, address }]);
   }
-  leadToGivers(view, byName);
+  routeToHandoverSources(view, byName);
   noteMaintenance(maintenance, byName);
   const names = [...byName.keys()].toSorted();
   const covered = groupBy(

@@ -13,10 +13,13 @@ import type { DataModules } from "../volumes/modules.ts";
 
 const LOOK_MS = 6 * 3_600_000;
 
-/** Nothing shows whether a site or a directory of a node is still wanted, so every record stays for this long. */
+/**
+ * The least time for which a record is kept. The swarm cannot tell whether a removed stack's sites or bind-mounted
+ * directories are still wanted.
+ */
 export const KEPT_MS_MIN = 30 * 24 * 3_600_000;
 
-/** Of the records that stay only for the password or the ranges of a site, the latest are kept. */
+/** The most records that are kept only for a site's password or IP allowlist. The oldest are removed first. */
 export const PROTECTING_MAX = 1_000;
 
 function isAbandoned(view: StoreView, stack: Stack, nowMs: number): boolean {
@@ -41,7 +44,7 @@ export async function forgetStacks(
   const old = [...store.view.stack.all()].filter((one) =>
     isolation.attempt(one.id, () => isAbandoned(store.view, one, clock.now())),
   );
-  // Without the record, a site that is in the files would come back open.
+  // Without the record, a later deployment would bring the site back without its password or allowlist.
   const protecting = old
     .filter(({ removed, formerSites }) => removed.some(isProtected) || formerSites.length > 0)
     .sort((a, b) => versionOf(b) - versionOf(a));

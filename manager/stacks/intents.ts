@@ -27,11 +27,14 @@ import { checkServiceWrites } from "../store/service-guards.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { Transaction } from "../store/transaction.ts";
 
-/** No event says that a time limit has passed. */
+/** How often pending intents are polled, because no store event signals that a time limit has passed. */
 const CHECK_MS = 1_000;
 /** How long after their grace period the tasks may still run before that is an error. A silent node counts as down by then. */
 const STOP_MARGIN_MS = 120_000;
-/** A stop or a start writes the whole spec, and a transaction has a size limit. No service is added to one with specs of this size. */
+/**
+ * The size of specs at which a transaction takes no more services. Each stop or start writes a whole spec, and
+ * transactions have a size limit.
+ */
 const SPECS_BYTES_MAX = 32 << 10;
 
 type Progress = Partial<Pick<ServiceIntent, "phase" | "error" | "warning">>;
@@ -41,7 +44,8 @@ function stopProgress(view: StoreView, service: WithIntent, nowMs: number): Prog
   const isOver = (task: Task): boolean =>
     state.hasEnded(task) ||
     (!state.isWanted(task) && (!state.isOnNode(task) || state.isLost(view.node.get(task.nodeId))));
-  // An init step that has begun is not stopped, and still needs the dependencies. A removal ends it with the service.
+  // A stop lets a running init step finish, so the service's dependencies must stay up until then. A removal ends the
+  // step with the service.
   const job = intent.action === "stop" ? view.service.get(preStart?.jobId ?? "") : undefined;
   const isStepOver = (task: Task): boolean =>
     !state.isOnNode(task) || state.isLost(view.node.get(task.nodeId));
@@ -89,7 +93,10 @@ function startProgress(view: StoreView, service: WithIntent, nowMs: number): Pro
   return { error: `${name} did not ${verb}: ${rollout.reason}. ${next}` };
 }
 
-/** The refusal of what `write` does; empty if there is none. The state may have changed since the request was checked. */
+/**
+ * Tries `write` in a transaction that is dropped, and returns its error message or "". The store may have changed
+ * since the request was accepted.
+ */
 function refusalOf(view: StoreView, write: (tx: Transaction) => unknown): string {
   try {
     write(new Transaction(view));
@@ -117,7 +124,7 @@ function advance(
   const progress = endsTasks(intent) ? stopProgress : startProgress;
   if (intent.phase === "begun") return note(tx, service, progress(tx.view, service, nowMs));
   if (intent.phase === "done") return;
-  // What has failed in an older request is no part of this one, and may stay so for ever.
+  // Failed intents of older requests are not waited for, because they may never finish.
   const open = earlier.filter(
     ({ intent: { id, phase, error } }) => phase !== "done" && (error === "" || id >= intent.id),
   );
@@ -166,7 +173,7 @@ class Intents implements Controller {
     this.#isMarked = false;
     this.#checkAtMs = clock.monotonic() + CHECK_MS;
     const order = intentOrder(this.#read(this.#pending));
-    // Each request has its own transactions, which the record of changes shows as those of its caller.
+    // Each request gets its own transactions, so that the record of changes attributes them to its requester.
     for (const services of groupBy(order.keys(), ({ intent }) => intent.id).values()) {
       const { caller } = decidedBy("a stored request", signal);
       const call = { signal, caller: { ...caller, ...services[0].intent.askedBy } };
@@ -189,7 +196,7 @@ class Intents implements Controller {
     services: readonly [WithIntent, ...WithIntent[]],
     order: ReadonlyMap<WithIntent, readonly WithIntent[]>,
   ): void {
-    // A write since `order` was computed has marked this controller again.
+    // A service has changed since `order` was computed. That write has triggered another run of this controller.
     if (services.some((one) => tx.view.service.get(one.id) !== one)) return;
     const [first] = services;
     const nowMs = this.#modules.clock.now();

@@ -6,17 +6,20 @@ import type { Controller, WithStore } from "../store/controller.ts";
 import { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 
-/** How often a release is looked at. Tasks change too often to follow their events, and a failed release may still recover. */
+/**
+ * The polling interval for each state of a release. Tasks change too often to follow their events, and a failed
+ * release may still recover.
+ */
 const LOOK_MS: Readonly<Record<string, number>> = {
   "rolling-out": 1_000,
   done: 1_000,
   failed: 10_000,
 };
-/** A final state is left out of the store until all managers know its field. */
+/** When to retry storing a final state, which the store omits until all managers support its field. */
 const STORE_AGAIN_MS = 60_000;
-/** A look reads the whole stack. The next one comes no sooner than this many times its duration, however often the stack changes. */
+/** A check reads the whole stack. The next check waits at least this multiple of its duration, however often the stack changes. */
 const REST_PER_LOOK = 50;
-/** A stall during a look must not delay the next one for long. */
+/** Bounds that wait, so that a stall during one check does not delay the next for long. */
 const REST_MS_MAX = 10_000;
 
 /** Stores the state of a release once it is final, so that a later crash for another reason does not change it. */
@@ -24,9 +27,9 @@ export class ReleaseRecorder implements Controller {
   readonly kinds = ["stack", "service"] as const;
   readonly isolation: Isolation;
   readonly #modules: WithStore<"clock" | "log">;
-  /** When each stack is looked at next, monotonic. */
+  /** The monotonic time of each stack's next check. */
   readonly #dueAtMs = new Map<string, number>();
-  /** For the stacks with an open release: the earliest time of the next look. */
+  /** The earliest time of the next check, for each stack whose latest release is not final. */
   readonly #restsUntilMs = new Map<string, number>();
 
   constructor(modules: WithStore<"clock" | "log">) {
@@ -51,7 +54,7 @@ export class ReleaseRecorder implements Controller {
     const { store, clock } = this.#modules;
     const nowMs = clock.monotonic();
     for (const [name] of [...this.#dueAtMs].filter(([, atMs]) => atMs <= nowMs)) {
-      // A look must not add to the commit of a deployment, nor to the looks at other stacks.
+      // Yield to the event loop, so that a check does not lengthen a deployment's commit or another stack's check.
       await clock.turn();
       signal.throwIfAborted();
       this.#dueAtMs.delete(name);
@@ -65,7 +68,7 @@ export class ReleaseRecorder implements Controller {
     return nextMs === Infinity ? undefined : nextMs - clock.monotonic();
   }
 
-  /** The record to store, if its latest release has just become final. Otherwise it notes when to look again. */
+  /** The record to store, if the stack's latest release has just become final. Also schedules the stack's next check. */
   #finished(view: StoreView, name: string): Stack | undefined {
     const { clock } = this.#modules;
     const stack = view.stack.get(name);

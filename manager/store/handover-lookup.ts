@@ -1,7 +1,7 @@
-/** What hand-overs mean for the tasks of their givers, read from the store. */
+/** Reads from the store which tasks of a handover's source service must keep running for its sites and ports. */
 import { overlappingKeys, writtenKeys } from "../../model/data/bind-sources.ts";
 import { portKey } from "../../model/endpoint.ts";
-import { carries, entranceText, isOpen } from "../../model/handover.ts";
+import { carries, siteOrPortText, isOpen } from "../../model/handover.ts";
 import {
   hasImplicitVolumes,
   imageOwnerOf,
@@ -18,43 +18,46 @@ import {
 } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 
-/** The passage for which `task` has to keep running; undefined if there is none. */
-export function passageOf(view: StoreView, task: Task): Passage | undefined {
+/** The handover item for which `task` must keep running; undefined if there is none. */
+export function handoverItemOf(view: StoreView, task: Task): Passage | undefined {
   const passages = view.handover.get(task.serviceId)?.passages;
-  return passages?.find((passage) => carries(task, passage, (id) => view.node.get(id)));
+  return passages?.find((item) => carries(task, item, (id) => view.node.get(id)));
 }
 
-function receiversOf(view: StoreView, giverId: string): readonly string[] {
-  const open = view.handover.get(giverId)?.passages.filter(isOpen) ?? [];
+function targetsOf(view: StoreView, sourceId: string): readonly string[] {
+  const open = view.handover.get(sourceId)?.passages.filter(isOpen) ?? [];
   return open.map(({ receiverId }) => receiverId);
 }
 
-/** Whether a receiver may itself wait for the giver's update: through `depends_on`, or as in an exchange. */
-function isCircular(view: StoreView, giverId: string): boolean {
-  const awaited = new Set(receiversOf(view, giverId));
+/**
+ * Whether a target service may itself wait for the source's update: through `depends_on`, or because the two exchange
+ * sites or ports.
+ */
+function isCircular(view: StoreView, sourceId: string): boolean {
+  const awaited = new Set(targetsOf(view, sourceId));
   // The loop also visits what it adds.
   for (const id of awaited) {
-    for (const next of receiversOf(view, id)) awaited.add(next);
+    for (const next of targetsOf(view, id)) awaited.add(next);
     for (const { serviceName } of view.service.get(id)?.spec?.dependsOn ?? [])
       for (const needed of view.service.named(serviceName)) awaited.add(needed.id);
   }
-  return awaited.has(giverId);
+  return awaited.has(sourceId);
 }
 
 export function handoverHoldOn(view: StoreView, task: Task): HandoverHold | undefined {
-  const passage = passageOf(view, task);
-  if (!passage) return undefined;
-  const receiver = view.service.get(passage.receiverId);
-  const name = receiver ? `service ${nameOf(receiver)}` : "its new service";
+  const item = handoverItemOf(view, task);
+  if (!item) return undefined;
+  const target = view.service.get(item.receiverId);
+  const name = target ? `service ${nameOf(target)}` : "its new service";
   return {
-    reason: `its predecessor serves ${entranceText(passage)} until ${name} is ready`,
+    reason: `its predecessor serves ${siteOrPortText(item)} until ${name} is ready`,
     isCircular: isCircular(view, task.serviceId),
   };
 }
 
-function carriersOf(view: StoreView, giverId: string, passage: Passage): readonly Task[] {
-  const running = [...view.task.by("running", giverId)];
-  return running.filter((task) => carries(task, passage, (id) => view.node.get(id)));
+function carriersOf(view: StoreView, sourceId: string, item: Passage): readonly Task[] {
+  const running = [...view.task.by("running", sourceId)];
+  return running.filter((task) => carries(task, item, (id) => view.node.get(id)));
 }
 
 function hostPortsOf(ports: readonly PortConfig[] = []): readonly number[] {
@@ -76,24 +79,25 @@ function competes(task: Task, other: Service): boolean {
 }
 
 /**
- * Whether the giver's tasks must not stay: one writer comes first. What a giver that remains goes on sharing with a third
- * service is no reason, since the two run side by side anyway.
+ * Whether the source's tasks must stop at once, because another service needs their storage or host ports: a single
+ * writer matters more than avoiding downtime. Storage that a remaining source goes on sharing with a third service
+ * does not count.
  */
-function isInTheWay(view: StoreView, giverId: string, passage: Passage): boolean {
-  const giver = view.service.get(giverId);
-  const receiver = view.service.get(passage.receiverId);
-  const carriers = carriersOf(view, giverId, passage);
+function isInTheWay(view: StoreView, sourceId: string, item: Passage): boolean {
+  const source = view.service.get(sourceId);
+  const target = view.service.get(item.receiverId);
+  const carriers = carriersOf(view, sourceId, item);
   // Tasks of one spec version mount and publish the same.
   const kinds = new Map(carriers.map((task) => [task.specVersion?.index, task]));
   return [...kinds.values()].some((task) => {
-    if (receiver && competes(task, receiver)) return true;
-    const kept = new Set(writtenKeys(giver?.spec?.task ?? null));
-    if (giver && writtenKeys(task.spec).every((key) => kept.has(key))) return false;
-    return [...view.service.all()].some((other) => other !== giver && competes(task, other));
+    if (target && competes(task, target)) return true;
+    const kept = new Set(writtenKeys(source?.spec?.task ?? null));
+    if (source && writtenKeys(task.spec).every((key) => kept.has(key))) return false;
+    return [...view.service.all()].some((other) => other !== source && competes(task, other));
   });
 }
 
-/** Whether the giver has tasks for the passage, and may keep them. */
-export function isPossible(view: StoreView, giverId: string, passage: Passage): boolean {
-  return carriersOf(view, giverId, passage).length > 0 && !isInTheWay(view, giverId, passage);
+/** Whether the source service has tasks that serve the item, and may keep them running. */
+export function isPossible(view: StoreView, sourceId: string, item: Passage): boolean {
+  return carriersOf(view, sourceId, item).length > 0 && !isInTheWay(view, sourceId, item);
 }

@@ -2,7 +2,7 @@
 import { groupBy } from "../../../lib/group-by.ts";
 import { blocksAround } from "../../../lib/subnet.ts";
 import { urlOf } from "../../../model/site-protection.ts";
-import { claims, entranceText, HANDOVER_MS_MAX } from "../../../model/handover.ts";
+import { claims, siteOrPortText, HANDOVER_MS_MAX } from "../../../model/handover.ts";
 import { nameOf, ownerOf } from "../../../model/owner.ts";
 import { HTTP_PORT, portsOf } from "../../../model/proxy-ports.ts";
 import { isStoppedOrAtZero } from "../../../model/scale.ts";
@@ -32,14 +32,14 @@ const problemWith = (code: string, text: string): SiteProblem =>
   make("SiteProblem", { code, text });
 
 /** Says who still serves a site or port, and for how long. */
-export function handoverText(view: StoreView, handover: Handover, passage: Passage): string {
-  const receiver = view.service.get(passage.receiverId);
-  const end = timeText(passage.beganAtMs + HANDOVER_MS_MAX);
+export function handoverText(view: StoreView, handover: Handover, item: Passage): string {
+  const target = view.service.get(item.receiverId);
+  const end = timeText(item.beganAtMs + HANDOVER_MS_MAX);
   const until =
-    receiver && claims(receiver.spec, passage)
-      ? `${nameOf(receiver)} is ready, and at most until ${end}`
+    target && claims(target.spec, item)
+      ? `${nameOf(target)} is ready, and at most until ${end}`
       : `${end}, and then by no service`;
-  return `${entranceText(passage)} is served by the old tasks of ${handover.annotations?.name} until ${until}`;
+  return `${siteOrPortText(item)} is served by the old tasks of ${handover.annotations?.name} until ${until}`;
 }
 
 /** The problem to fix first; null if there is none. */
@@ -85,9 +85,9 @@ function problemOf(
   return isLate ? problemWith("site-certificate-expiring", expiry) : null;
 }
 
-function handoverProblem(view: StoreView, { giver }: Route): SiteProblem | null {
-  return giver
-    ? problemWith("site-handover", handoverText(view, giver.handover, giver.passage))
+function handoverProblem(view: StoreView, { source }: Route): SiteProblem | null {
+  return source
+    ? problemWith("site-handover", handoverText(view, source.handover, source.item))
     : null;
 }
 
@@ -145,9 +145,9 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
     );
     const byUrl = groupBy(host.routes, urlOf);
     return routes.toReversed().map((route) => {
-      const { name, path, port, service, giver } = route;
-      const hasTask = giver
-        ? servingTasks(view, giver.handover.id).length > 0
+      const { name, path, port, service, source } = route;
+      const hasTask = source
+        ? servingTasks(view, source.handover.id).length > 0
         : isAnswered(view, service);
       const isVisited = hasProxy && hasTask && needsVisits(route);
       const visit = isVisited ? lastVisit(view, route) : undefined;
@@ -155,7 +155,7 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
       // Silent addresses are the lesser problem, and the doctor may fold them into a node's finding.
       const isVisitWorse = visit?.isBroken || problem?.silentAddresses.length;
       const worse = isVisitWorse && !visit?.problem?.silentAddresses.length ? visit?.problem : null;
-      const isStopped = !giver && Boolean(service.spec?.stopped);
+      const isStopped = !source && Boolean(service.spec?.stopped);
       const protection = protectionOf(route, byUrl);
       return {
         name,
@@ -169,7 +169,7 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
         isServed: isInPlace && hasTask && isAnswering,
         lacksOnlyTask: isInPlace && !hasTask,
         isStopped,
-        isAtZero: !giver && !isStopped && isStoppedOrAtZero(service),
+        isAtZero: !source && !isStopped && isStoppedOrAtZero(service),
         awaitsVisit: isInPlace && isVisited && awaitsVisit(route, visit),
         expiresAtMs,
         hasTls: host.leavesTls || expiresAtMs > nowMs,

@@ -1,4 +1,7 @@
-/** The objects as they are after a deployment, so that each write is checked against the result and not against a step. */
+/**
+ * Views of the store as it will be after a deployment, so that each write is checked against the final state, not an
+ * intermediate one.
+ */
 import { groupBy } from "../../../lib/group-by.ts";
 import { portKey } from "../../../model/endpoint.ts";
 import type { Service } from "../../../proto/generated.ts";
@@ -10,7 +13,10 @@ import type { Transaction } from "../../store/transaction.ts";
 /** The changed services by id; null for one that is removed. */
 export type EndState = ReadonlyMap<string, Service | null>;
 
-/** Indexes `changed` at most once. The function gives `stored` with those changes, except for the one of `selfId`. */
+/**
+ * Returns a function that builds a view of `stored` with `changed` applied, except for the change of object `selfId`.
+ * `changed` is indexed at most once.
+ */
 function overlay<T extends Identified>(
   kind: Kind,
   stored: TableView<T>,
@@ -54,7 +60,10 @@ function overlay<T extends Identified>(
   };
 }
 
-/** Returns a function for `view` with the services of `end`, except that `selfId` is as stored: the checks compare a spec with its predecessor. */
+/**
+ * Returns a function that builds `view` with the service changes of `end` applied. Service `selfId` stays as stored,
+ * because the checks of a write compare the new spec with the stored one.
+ */
 export function viewsAtEnd(view: StoreView, end: EndState): (selfId?: string) => StoreView {
   const services = overlay("service", view.service, end);
   return (selfId) => ({ ...view, service: services(selfId) });
@@ -76,8 +85,9 @@ function requestedPorts({ spec }: Service): readonly number[] {
 }
 
 /**
- * Returns a function that takes from a service's endpoint the ports which it gives up and another of `written` asks for.
- * The allocator would release them only after the transaction, which they would block.
+ * Returns a function that removes from a service's endpoint the published ports which it gives up and another service
+ * of `written` requests. The allocator releases ports only after the transaction, so they would otherwise conflict
+ * within it.
  */
 export function passingPorts(
   written: readonly Service[],

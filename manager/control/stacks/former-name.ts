@@ -1,4 +1,7 @@
-/** The volumes of a renamed service's image are found by its first name. Clients that do not know that label must not drop it. */
+/**
+ * Preserves the label with a renamed service's first name, by which the volumes that its image declares are found.
+ * Clients that do not know the label would drop it.
+ */
 import { COMPOSE_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { imageOwnerOf } from "../../../model/data/image-volumes.ts";
 import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
@@ -7,7 +10,10 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "../service-writes.ts";
 import { servicesOf } from "./record.ts";
 
-/** The first name of a removed service that `service` brings back, unless another service has taken that over. */
+/**
+ * The first name of the removed service that `service` recreates. Empty if there is none, or if another service of the
+ * stack uses it now.
+ */
 function rememberedName(view: StoreView, service: Service): string {
   const stack = labelOf(service.spec, STACK_LABEL);
   const removed = view.stack

@@ -9,13 +9,13 @@ import { handoverText } from "../sites/site-states.ts";
 export function handoverTexts(
   view: StoreView,
   stack: string,
-  mayRead: (receiver: Service) => boolean,
+  mayRead: (target: Service) => boolean,
 ): readonly string[] {
   const ofStack = [...view.handover.all()].filter((one) => labelOf(one, STACK_LABEL) === stack);
   return ofStack.flatMap((handover) =>
-    handover.passages.filter(isOpen).flatMap((passage) => {
-      const receiver = view.service.get(passage.receiverId);
-      return receiver && mayRead(receiver) ? handoverText(view, handover, passage) : [];
+    handover.passages.filter(isOpen).flatMap((item) => {
+      const target = view.service.get(item.receiverId);
+      return target && mayRead(target) ? handoverText(view, handover, item) : [];
     }),
   );
 }

@@ -1,7 +1,10 @@
-/** Begins the hand-overs of the sites and ports that a deployment moves (docs/decisions/0037-stack-records.md). */
+/**
+ * Begins the handovers of the sites and ports that a deployment moves from a source service to a target service
+ * (docs/decisions/0037-stack-records.md).
+ */
 import { isDeepStrictEqual } from "node:util";
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
-import { claims, entranceText, isOpen, publishesAlike } from "../../../model/handover.ts";
+import { claims, siteOrPortText, isOpen, publishesAlike } from "../../../model/handover.ts";
 import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
 import { mountedCertificate, sitesOf } from "../../../model/sites.ts";
 import { make } from "../../../proto/codec.ts";
@@ -18,8 +21,8 @@ import { proxyOf } from "../../sites/site-lookup.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 
-/** A passage for each site and each requested ingress port of `giver`. */
-function entrancesOf({ spec }: Service, beganAtMs: number): readonly Passage[] {
+/** One handover item (`Passage`) for each site of the source service, and for each ingress port that its spec publishes. */
+function handoverItemsOf({ spec }: Service, beganAtMs: number): readonly Passage[] {
   const ports = (spec?.endpoint?.ports ?? []).filter(
     ({ publishMode, publishedPort }) => publishMode === PublishMode.INGRESS && publishedPort,
   );
@@ -29,24 +32,30 @@ function entrancesOf({ spec }: Service, beganAtMs: number): readonly Passage[] {
   ];
 }
 
-function newHandover(giver: Service, stack: string): Handover {
-  const labels = { [STACK_LABEL]: stack, [TEAM_LABEL]: ownerOf(giver.spec) };
-  const annotations = { name: nameOf(giver), labels };
+function newHandover(source: Service, stack: string): Handover {
+  const labels = { [STACK_LABEL]: stack, [TEAM_LABEL]: ownerOf(source.spec) };
+  const annotations = { name: nameOf(source), labels };
   return make("Handover", {
-    id: giver.id,
+    id: source.id,
     annotations,
-    clientPolicy: giver.spec?.clientPolicy ?? null,
+    clientPolicy: source.spec?.clientPolicy ?? null,
   });
 }
 
-/** The options of the giver's sites in a form that needs nothing else of its spec. */
+/**
+ * The options of the source service's sites, with the certificate's ID filled in, so that they work without the rest
+ * of its spec.
+ */
 function optionsOf({ spec }: Service): Https | null {
   if (!spec?.https) return null;
   const certificateId = mountedCertificate(spec)?.secretId ?? spec.https.certificateId;
   return { ...spec.https, certificateId };
 }
 
-/** No quota counts the tasks of a removed service. So a team that has one keeps those of one deployment at a time. */
+/**
+ * Quotas do not count the tasks of a removed service. A team with a quota may therefore keep such tasks running for
+ * only one deployment at a time.
+ */
 function wouldEvadeQuota(view: StoreView, { spec }: Service): boolean {
   const isOfRemoved = (one: Handover): boolean =>
     ownerOf(one) === ownerOf(spec) && !view.service.get(one.id) && one.passages.some(isOpen);
@@ -54,8 +63,8 @@ function wouldEvadeQuota(view: StoreView, { spec }: Service): boolean {
 }
 
 /**
- * The hand-overs of a stack after a deployment that turns `before` into `after`; those without passages are over.
- * A giver that is serving for an earlier deployment goes on, for whichever service has its site or port now.
+ * The handovers of a stack after a deployment that turns `before` into `after`. A handover without items has ended. An
+ * open item of an earlier deployment stays open, and its target becomes the service that has the site or port now.
  */
 function handoversAfter(
   before: StoreView,
@@ -64,12 +73,11 @@ function handoversAfter(
   nowMs: number,
 ): readonly Handover[] {
   const services = [...after.service.by("stack", stack)];
-  const addressed = (handover: Handover, passage: Passage): Passage | undefined => {
-    const receiver = services.find(({ spec }) => claims(spec, passage));
-    if (!receiver || receiver.id === handover.id) return undefined;
-    const fits =
-      ownerOf(receiver.spec) === ownerOf(handover) && publishesAlike(receiver.spec, passage);
-    return fits ? { ...passage, receiverId: receiver.id } : undefined;
+  const addressed = (handover: Handover, item: Passage): Passage | undefined => {
+    const target = services.find(({ spec }) => claims(spec, item));
+    if (!target || target.id === handover.id) return undefined;
+    const fits = ownerOf(target.spec) === ownerOf(handover) && publishesAlike(target.spec, item);
+    return fits ? { ...item, receiverId: target.id } : undefined;
   };
   const handovers = new Map<string, Handover>();
   const open = new Set<string>();
@@ -80,30 +88,31 @@ function handoversAfter(
         isOpen(one) ? (addressed(handover, one) ?? { ...one, switchedAtMs: nowMs }) : one,
       )
       .filter((one) => isPossible(after, handover.id, one));
-    for (const passage of passages.filter(isOpen)) open.add(entranceText(passage));
+    for (const item of passages.filter(isOpen)) open.add(siteOrPortText(item));
     handovers.set(handover.id, { ...handover, passages });
   }
   const networkId = proxyOf(before)?.networkId;
-  for (const giver of before.service.by("stack", stack)) {
-    const now = after.service.get(giver.id);
-    if (now === giver || (!now && wouldEvadeQuota(before, giver))) continue;
-    const handover = handovers.get(giver.id) ?? newHandover(giver, stack);
+  for (const source of before.service.by("stack", stack)) {
+    const now = after.service.get(source.id);
+    if (now === source || (!now && wouldEvadeQuota(before, source))) continue;
+    const handover = handovers.get(source.id) ?? newHandover(source, stack);
     const virtualIp =
-      giver.endpoint?.virtualIps.find((one) => one.networkId === networkId) ?? handover.virtualIp;
-    const added = entrancesOf(giver, nowMs)
-      .filter((one) => !claims(now?.spec ?? null, one) && !open.has(entranceText(one)))
+      source.endpoint?.virtualIps.find((one) => one.networkId === networkId) ?? handover.virtualIp;
+    const added = handoverItemsOf(source, nowMs)
+      .filter((one) => !claims(now?.spec ?? null, one) && !open.has(siteOrPortText(one)))
       .flatMap((one) => addressed(handover, one) ?? [])
-      .filter((one) => (virtualIp || one.entrance === "port") && isPossible(after, giver.id, one));
+      .filter((one) => (virtualIp || one.entrance === "port") && isPossible(after, source.id, one));
     if (added.length === 0) continue;
-    const texts = new Set(added.map(entranceText));
+    const texts = new Set(added.map(siteOrPortText));
     const passages = [
-      ...handover.passages.filter((one) => !texts.has(entranceText(one))),
+      ...handover.passages.filter((one) => !texts.has(siteOrPortText(one))),
       ...added,
     ];
-    // The tasks that serve for an earlier deployment were made for its options.
+    // Tasks that still serve a site for an earlier handover were created for that handover's site options, so those
+    // options stay.
     const isServing = handover.passages.some((one) => one.entrance === "site" && isOpen(one));
-    const https = isServing ? handover.https : optionsOf(giver);
-    handovers.set(giver.id, { ...handover, virtualIp, passages, https });
+    const https = isServing ? handover.https : optionsOf(source);
+    handovers.set(source.id, { ...handover, virtualIp, passages, https });
   }
   return [...handovers.values()];
 }

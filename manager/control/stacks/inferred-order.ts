@@ -1,4 +1,7 @@
-/** Compose mode chooses `start-first` for a service without data, or with data that its tasks share. That choice must not outlast its reason. */
+/**
+ * Compose mode infers the update order `start-first` for a service without data, or with data that its tasks already
+ * share. An update after which that no longer holds must return to `stop-first`.
+ */
 import { repositoryIn } from "../../../contract/api/image.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
@@ -17,7 +20,7 @@ import type { Draft } from "../service-writes.ts";
 const imageOf = ({ task }: ServiceSpec): string =>
   task?.runtime === "container" ? task.container.image : "";
 
-/** The parts of volumes that the service writes to, and its other storage. */
+/** The storage that the service writes to, plus each writable volume mount as `VOLUME/SUBPATH`. */
 function placesOf({ task }: ServiceSpec): readonly string[] {
   const parts = taskMounts(task).flatMap(({ source, readOnly, volume }) =>
     volume && !readOnly ? `${source}/${volume.subpath}` : [],
@@ -32,11 +35,12 @@ const hasReplicas = (spec: ServiceSpec): boolean =>
 function endsReason(before: ServiceSpec, spec: ServiceSpec, service: Service): boolean {
   if (!storageOf(spec.task).isWritable) return false;
   if (!storageOf(before.task).isWritable) return true;
-  // Release 0.6.0 took some bind mounts for logs or settings. With data, no deployment lets rollbacks start first too.
+  // Release 0.6.0 inferred `start-first` when it took bind mounts for logs or settings. Such a spec shows by its
+  // rollback order, which no deployment infers as `start-first` for a service with data.
   const { directories, written } = storageOf(before.task);
   if (before.rollback?.order === Order.START_FIRST && directories.length === written.length)
     return true;
-  // With data, only a user gives that order to a service without a site.
+  // If a service has data and no site, `start-first` was set by a user and not inferred.
   if (!before.https) return false;
   return (
     !spec.https ||
@@ -47,7 +51,7 @@ function endsReason(before: ServiceSpec, spec: ServiceSpec, service: Service): b
   );
 }
 
-/** The draft with `stop-first` in place of an inferred `start-first` that the update leaves without its reason. */
+/** The draft with `stop-first` in place of an inferred `start-first`, if the update removes the reason for that order. */
 export function withSafeOrder(view: StoreView, draft: Draft): Draft {
   const { service, stored, isRollback } = draft;
   const { spec } = service;
@@ -56,8 +60,9 @@ export function withSafeOrder(view: StoreView, draft: Draft): Draft {
   if (!endsReason(before, spec, service)) return draft;
   const name = nameOf(service);
   const { services = [] } = view.stack.get(labelOf(before, STACK_LABEL))?.spec ?? {};
-  // Of a stack without a record, nobody knows who chose the order. Two writers are the greater harm, but without a record
-  // no deployment chooses it for a service with data.
+  // Without a stack record, it is unknown who chose the order. It then counts as inferred if the service had no data,
+  // since two writers are worse than a gap. For a service with data, only deployments that write a record infer
+  // `start-first`.
   const inferred = services.find((one) => one.name === name)?.inferred;
   const isInferred = (key: keyof typeof ORDER_FIELDS): boolean =>
     before[key]?.order === Order.START_FIRST &&

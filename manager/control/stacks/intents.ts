@@ -1,4 +1,7 @@
-/** Records a stop, start, restart or removal on its services, and has the writes with which manager/stacks/intents.ts carries it out. */
+/**
+ * Records a request to stop, start, restart or remove services as an intent on each service. Also has the writes with
+ * which manager/stacks/intents.ts carries intents out.
+ */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, noSuchObject, SwarmError } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
@@ -34,12 +37,12 @@ import { withStopNoted } from "../stop-and-start.ts";
 import { viewsAtEnd } from "./end-state.ts";
 import { noteRemoval, servicesOf } from "./record.ts";
 
-/** When a start is done. Each asks for more than the one before. */
+/** The conditions on which a start counts as done, from the weakest to the strongest. */
 const GOALS: readonly string[] = ["started", "running", "completed"];
 
 type Removed = Pick<RecordIntentResponse, "targets" | "leftovers">;
 
-/** The service when its turn has come. A start of one that is not stopped is a stop and a start in one write. */
+/** The service with its intent applied. Starting a service that is not stopped is a stop and a start in one write. */
 export function afterIntent(service: WithIntent, nowMs: number): Service {
   const { spec, intent } = service;
   if (!spec || intent.action === "wait") return service;
@@ -59,7 +62,7 @@ export function currentTasks(view: StoreView, service: Service): readonly Task[]
   );
 }
 
-/** A sentence for each node that is down with a task of the service, whose end it cannot report. */
+/** One warning for each node that is down while it has a task of the service, and so cannot report that the task has stopped. */
 export function lostTaskWarnings(view: StoreView, service: Service): readonly string[] {
   const tasks = [...view.task.by("service", service.id)].filter(isOnNode);
   return [...new Set(tasks.map(({ nodeId }) => nodeId))]
@@ -71,7 +74,7 @@ export function lostTaskWarnings(view: StoreView, service: Service): readonly st
     );
 }
 
-/** Removes the stack's secrets, configs and networks, as far as they are unused and as they were at the request. */
+/** Removes the stack's secrets, configs and networks that are unused and have not changed since the request. */
 function removeObjects(tx: Transaction, end: StoreView, intent: ServiceIntent): Removed {
   const { id, stack, label } = intent;
   const removed = { targets: [] as Removed["targets"][number][], leftovers: [] as string[] };
@@ -92,7 +95,10 @@ function removeObjects(tx: Transaction, end: StoreView, intent: ServiceIntent): 
   return removed;
 }
 
-/** Removes `services` together, so that each stack's record is written once. With the last service go the objects of `intent.stack`. */
+/**
+ * Removes `services` together, so that each stack's record is written once. If no service of `intent.stack` remains,
+ * that stack's secrets, configs and networks are removed too.
+ */
 export function writeRemovals(
   tx: Transaction,
   services: readonly Service[],
@@ -100,7 +106,8 @@ export function writeRemovals(
   nowMs: number,
 ): Removed {
   for (const service of services) {
-    // Its holds would end with it, and a later deployment could start on volumes that are half moved or half restored.
+    // Removing the service would drop its slot holds, and a later deployment could start on half moved or half
+    // restored volumes.
     if (service.holds.some(({ isReleased }) => !isReleased))
       throw failedPrecondition(
         `service ${nameOf(service)} is held by an operation on its data. Next: swarm backup operations`,
@@ -118,7 +125,7 @@ export function writeRemovals(
   return isEmpty ? removeObjects(tx, end, intent) : { targets: [], leftovers: [] };
 }
 
-/** {@link writeRemovals}, with an error that says that the other services stay too. */
+/** {@link writeRemovals}, with errors that say that no service was removed. */
 function checkedRemovals(...removal: Parameters<typeof writeRemovals>): Removed {
   try {
     return writeRemovals(...removal);
@@ -138,7 +145,10 @@ function needsStart(view: StoreView, service: Service): boolean {
   return isIdle && tasks.length > 0 && tasks.every(hasEnded);
 }
 
-/** Several commands may start one service at once. A start drops neither a restart that is under way, nor what an earlier start waits for. */
+/**
+ * Merges a start or restart into the service's pending intent, since several commands may start one service at once. A
+ * start neither cancels a restart that is under way, nor weakens the goal of an earlier start.
+ */
 function joined(stored: Service, later: ServiceIntent): ServiceIntent {
   if (!isPending(stored) || later.action === "restart") return later;
   const { intent } = stored;
@@ -155,7 +165,7 @@ function joined(stored: Service, later: ServiceIntent): ServiceIntent {
   };
 }
 
-/** The services of a start or restart, each with what its dependents need of it. */
+/** Sets the goal of each service's start or restart to the strongest `depends_on` condition that the other services have on it. */
 function withGoals(
   view: StoreView,
   services: readonly WithIntent[],
@@ -177,7 +187,10 @@ function withGoals(
   });
 }
 
-/** A release that was done counts as failed only while a service keeps crashing. A stop ends the crashes, so it stores that failure. */
+/**
+ * A completed release shows as failed only while one of its services keeps crashing. Stopping the service ends the
+ * crashes, so the failure is stored first.
+ */
 function noteCrashes(tx: Transaction, stopping: readonly Service[], nowMs: number): void {
   for (const [name, services] of groupBy(stopping, ({ spec }) => labelOf(spec, STACK_LABEL))) {
     const stack = tx.view.stack.get(name);
@@ -204,7 +217,8 @@ export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, cal
     );
     const order = intentOrder(endsTasks(intent) ? named : withGoals(view, named, request));
     const services = [...order.keys()];
-    // The end state is written to a transaction that is dropped, so that each refusal comes before anything changes.
+    // Unless it is applied at once, the final state is tried in a transaction that is dropped, so that the request is
+    // refused before anything changes.
     const isImmediate = action === "remove" && (request.isImmediate || services.length === 0);
     const end = isImmediate ? tx : new Transaction(view);
     const removed =

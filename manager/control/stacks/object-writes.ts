@@ -1,4 +1,4 @@
-/** The networks, secrets and configs in the transaction of a deployment. */
+/** Writes a deployment's networks, secrets and configs to its transaction. */
 import { invalid, onCode, SwarmError } from "../../../lib/errors.ts";
 import { isSameData } from "../../../lib/same-data.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
@@ -29,9 +29,10 @@ export function writeObject(tx: Transaction, write: StackObjectWrite): void {
   if (write.action === ChangeKind.UPDATE) {
     if (kind === "network") throw invalid("a deployment cannot update a network");
     const stored = tx.view[kind].get(id) as Secret | undefined;
-    // It was removed since the deployment was planned.
+    // The secret or config was removed since the deployment was planned.
     if (!stored) throw new SwarmError("out-of-sequence", DOCKER_TEXTS.outOfSequence);
-    // Any update keeps a staged object. One without a spec does nothing else.
+    // An object that was staged (stored ahead of this transaction) becomes permanent with any update. An update
+    // without a spec does only that.
     if (stored.isStaged) tx.update(kind, { ...stored, isStaged: false });
     if (!object.spec) return;
     checkVersion(stored, object.meta?.version ?? null);
@@ -70,13 +71,14 @@ export function* removeIfUnneeded(
     if (kind === "network") throw invalid("a deployment cannot remove a network");
     const stored = view[kind].get(object.id);
     if (!stored || neededIds.has(stored.id) || neededNames.has(nameOf(stored))) continue;
-    // A deployment whose outcome is unknown asks to remove what it has staged, and may have kept that after all.
+    // A deployment with an unknown outcome asks to remove the objects that it staged. If it was committed after all,
+    // they are no longer staged and must stay.
     if ("isStaged" in object && object.isStaged && !tx.view[kind].get(object.id)?.isStaged)
       continue;
     try {
       removeUnused(kind, tx, stored.id, view);
     } catch (error) {
-      // A service uses it.
+      // A service still uses the object, so it stays.
       onCode(undefined, "invalid")(error);
     }
   }

@@ -1,4 +1,7 @@
-/** What in a stack's record no longer holds. Readers do not get it, so the next deployment drops it. */
+/**
+ * Filters outdated volumes and notices out of a stack's record. The planner reads the filtered record, so the next
+ * deployment drops them from the store.
+ */
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { isImageVolume, ownerInName } from "../../../contract/image-volume.ts";
 import { imageOwnerOf } from "../../../model/data/image-volumes.ts";
@@ -13,7 +16,7 @@ import { servicesOf } from "./record.ts";
 import { ruleOf } from "../../store/backup-coverage.ts";
 import { fileVolumeNamesOf } from "../../../model/data/file-volumes.ts";
 
-/** How long the doctor repeats a notice whose end the swarm cannot see. */
+/** How long `swarm doctor` repeats a notice if the swarm cannot tell whether it has been resolved. */
 const NOTICE_MS = 7 * 24 * 3_600_000;
 
 export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): Stack {
@@ -30,7 +33,10 @@ export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): S
   const byName = new Map(services.map((service) => [nameOf(service), service]));
   const saving = services.filter((one) => ruleOf(view, one));
   const saved = new Set(saving.flatMap((one) => volumeSources(one.spec?.task ?? null)));
-  /** Whether the service has backups. If it is gone, those count that its volumes have now. */
+  /**
+   * Whether the service has a backup schedule. For a removed service: whether scheduled services now mount all its
+   * volumes, or its renamed successor has a schedule.
+   */
   const isSaved = (name: string): boolean => {
     if (byName.has(name)) return Boolean(ruleOf(view, byName.get(name)));
     const last = stack.removed.find((one) => nameOf({ spec: one }) === name);
@@ -44,7 +50,7 @@ export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): S
     const isRecent = nowMs - timeMs < NOTICE_MS;
     if (kind === "service") return byName.has(service);
     if (kind === "backups") return isRecent && !isSaved(service);
-    // If a service has the volumes of that image again, it is for the check of volumes to say that it runs without one.
+    // Once a service owns the image's volumes again, the doctor's volume check reports any that it lacks, so this notice ends.
     if (kind === "data" && isImageVolume(subject))
       return hasData(view, subject) && !services.map(imageOwnerOf).includes(ownerInName(subject));
     if (kind === "data")

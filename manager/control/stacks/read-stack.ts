@@ -25,13 +25,16 @@ function digestOf(key: object, bytes: () => Uint8Array): string {
   return digests.get(key) ?? "";
 }
 
-/** Identifies a service's spec. Its `specVersion` cannot: a stop keeps that, and an update without changes does not. */
+/**
+ * A digest of a service's spec. `specVersion` cannot identify the spec: a stop changes the spec but not the version,
+ * and an empty update does the reverse.
+ */
 export function specDigest({ spec }: Service): string {
   const shown = (): ServiceSpec => redactServiceSpec(spec) ?? make("ServiceSpec");
   return digestOf(spec ?? NO_BYTES, () => codec("ServiceSpec").encode(shown()));
 }
 
-/** Identifies a record without the states of its releases, which a controller sets. */
+/** A digest of a stack's record. It leaves out the states of the releases, which a controller changes between deployments. */
 export function recordDigest(stack: Stack): string {
   const releases = stack.releases.map(({ number }) => make("StackRelease", { number }));
   return digestOf(stack, () => codec("Stack").encode({ ...stack, meta: null, releases }));

@@ -30,7 +30,7 @@ const REMOVED_BYTES_MAX = 512 << 10;
 const FILES_MAX = 20;
 const PATH_CHARS_MAX = 500;
 
-/** Each kept file as `PATH@DIGEST`. Any operator can write the text. */
+/** Lists each stored Compose file as `PATH@DIGEST`. Any operator can write `text`, so it may be malformed or too large. */
 function filesIn(text: string): readonly string[] {
   try {
     return (JSON.parse(text) as { readonly Files: readonly KeptFile[] }).Files.slice(
@@ -52,7 +52,10 @@ export function servicesOf(view: StoreView, stack: string): readonly Service[] {
 export const isInComposeMode = ({ spec }: Service): boolean =>
   labelOf(spec, COMPOSE_LABEL) === "true";
 
-/** The labels that all services have. Whoever is limited to one of them can access the whole stack, and so its record. */
+/**
+ * The annotations of a stack's record: the labels that all its services share. A user who is limited to such a label
+ * can access the whole stack, and so may access the record.
+ */
 export function annotationsOf(
   name: string,
   services: readonly { readonly spec: Annotated | null }[],
@@ -65,7 +68,10 @@ export function annotationsOf(
   return { name, labels: Object.fromEntries(common) };
 }
 
-/** Whether a later deployment has to know that the service existed. Its image may have declared a volume. */
+/**
+ * Whether the record must remember a removed service, because it had data or site settings. Volume copies count too:
+ * its image may have declared a volume.
+ */
 function isMemorable(view: StoreView, spec: ServiceSpec): boolean {
   const hasCopies = view.volumeCopy.by("service", nameOf({ spec })).size > 0;
   const { sites = [], password = "", allow = [] } = spec.https ?? {};
@@ -73,7 +79,7 @@ function isMemorable(view: StoreView, spec: ServiceSpec): boolean {
   return hasCopies || storageOf(spec.task).isWritable || hasSiteSettings;
 }
 
-/** The specs of removed services after `gone` are removed too. The newest is kept whatever its size. */
+/** The record's list of removed specs with `gone` added, bounded by count and size. The newest spec is kept whatever its size. */
 function removedAfter(
   view: StoreView,
   earlier: readonly ServiceSpec[],
@@ -96,7 +102,10 @@ function removedAfter(
   return kept.reverse();
 }
 
-/** The record's fields for these removed services, some of which are among `gone`. */
+/**
+ * The record's fields about removed services. `removed` is the new list of specs, and `gone` are the services being
+ * removed now.
+ */
 function withRemoved(
   { removedVersions, formerSites }: Stack,
   removed: readonly ServiceSpec[],
@@ -116,7 +125,10 @@ function withRemoved(
   };
 }
 
-/** The image without its version, and the command. Like the planner, it leaves out a built image, which has its service's name. */
+/**
+ * Identifies a service's program: its image repository and command. As in the planner, a built image is left out,
+ * because it is named after its service.
+ */
 function programOf(spec: ServiceSpec | null): string {
   const {
     image = "",
@@ -132,7 +144,7 @@ function programOf(spec: ServiceSpec | null): string {
 export interface Deployment {
   readonly name: string;
   readonly spec: StackSpec;
-  /** The stack's services before and afterwards, and those that it removes. */
+  /** `present` are the stack's services before the deployment, `services` those after it, and `gone` those that it removes. */
   readonly present: readonly Service[];
   readonly services: readonly Service[];
   readonly gone: readonly Service[];
@@ -144,8 +156,9 @@ export interface Deployment {
 }
 
 /**
- * An entry leads later deployments to its volume, also those of an admin. So it is stored only for a volume that the stack
- * was allowed to mount: the name of another stack may begin like this one's.
+ * The volume entries that may be stored. An entry makes later deployments mount its volume, even an admin's, so it is
+ * stored only for a volume that the stack was already allowed to mount. The name's prefix proves nothing, since
+ * another stack's name may start alike.
  */
 function ownVolumes(before: Stack, { spec, present, services }: Deployment): StackSpec["volumes"] {
   const own = new Set([
@@ -161,7 +174,10 @@ function ownVolumes(before: Stack, { spec, present, services }: Deployment): Sta
   );
 }
 
-/** The record with what the writes of `services` would hide, if they scale some to 0. */
+/**
+ * The record with the failure of its latest release stored, if `services` are scaled to 0: without tasks, the failure
+ * would no longer show.
+ */
 function withScalesNoted(
   view: StoreView,
   stack: Stack,
@@ -185,7 +201,7 @@ export function deployedRecord(
 ): Stack {
   const { name, spec, services, gone, isRelease, person, timeMs } = deployment;
   const stack = before ?? make("Stack", { id: name });
-  // A service that is back, under its name or another, has taken over what its entry remembered.
+  // A removed service that is deployed again, under its own name or a new one, no longer needs its entry in `removed`.
   const live = new Map(services.map((one) => [nameOf(one), one]));
   const known = new Map(stack.spec?.services.map((one) => [one.name, one.formerNames]));
   const isBack = (removed: ServiceSpec): boolean => {
@@ -193,7 +209,8 @@ export function deployedRecord(
     const isRenamedFrom = (one: StackService): boolean => {
       const renamed = live.get(one.name);
       if (!renamed || !one.formerNames.includes(former)) return false;
-      // A name that it gave up earlier may have gone to another service since.
+      // If the service dropped this name in an earlier deployment, the removed spec may be of another service that
+      // took the name since.
       return (
         !known.get(one.name)?.includes(former) || programOf(renamed.spec) === programOf(removed)
       );
@@ -237,7 +254,10 @@ function mayRemember({ spec }: Stack, service: Service): boolean {
   );
 }
 
-/** The record without the labels that one of its own services has lost since its deployment. That leaves it fewer readers. */
+/**
+ * Drops from the record the labels that `service` has lost since it was deployed. That can only reduce who may read
+ * the record.
+ */
 function narrowedTo(stack: Stack, service: Service): Stack {
   const { spec } = stack;
   if (!spec?.services.some(({ name }) => name === nameOf(service))) return stack;
@@ -249,15 +269,15 @@ function narrowedTo(stack: Stack, service: Service): Stack {
 }
 
 /**
- * Notes in their stack's record that services are removed, by whichever client. With the last service goes what a rollback
- * would return to, and the whole record if the stack leaves neither data nor sites, and is not a team's project.
+ * Notes removed services in their stack's record, whichever client removes them. Removing the last service also clears
+ * the rollback target, and deletes the record unless the stack leaves data or sites behind or is a team's project.
  */
 export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: number): void {
   const name = labelOf(gone[0]?.spec ?? null, STACK_LABEL);
   if (name === "") return;
   const stored = tx.view.stack.get(name);
   const isCompose = gone.some(isInComposeMode);
-  // Only in Compose mode does a stack without a record need one from here on.
+  // A removal creates a record only for a stack in Compose mode.
   if (!stored && !isCompose) return;
   const services = servicesOf(tx.view, name);
   const annotations = annotationsOf(name, services);
@@ -288,7 +308,10 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: nu
   else tx.create("stack", { ...before, ...fields });
 }
 
-/** Notes in its stack's record what a write of `service` would hide, if it scales that to 0. */
+/**
+ * If this write scales `service` to 0, stores the failure of its stack's latest release, which would no longer show
+ * without tasks.
+ */
 export function noteScaleToZero(tx: Transaction, service: Service, nowMs: number): void {
   const stack = tx.view.stack.get(labelOf(service.spec, STACK_LABEL));
   const noted = stack && withScalesNoted(tx.view, stack, [service], nowMs);

@@ -1,4 +1,7 @@
-/** Clients that do not read a stack's record would switch a service from its kept data to an empty volume with the new name. */
+/**
+ * A stack's record can map a renamed volume to the old volume, which is reused. A client that ignores the record would
+ * mount an empty volume with the new name instead.
+ */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
@@ -7,7 +10,7 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "../service-writes.ts";
 import { withoutOutdated } from "./outdated.ts";
 
-/** Refuses a new mount of a name that stands for another volume in the service's stack. */
+/** Refuses a new mount of a volume name that the stack's record maps to another volume. */
 export function checkReusedVolumes(view: StoreView, { service, stored, isRollback }: Draft): void {
   const stack = view.stack.get(labelOf(service.spec, STACK_LABEL));
   if (isRollback || !stack?.spec?.volumes.some(({ name, volume }) => name !== volume)) return;

@@ -1,4 +1,7 @@
-/** Only a service's name tells which of its replicas has which copy, so under another name they would all get the same one. */
+/**
+ * Volume copies are assigned to replicas by the service's name. After a rename, all replicas would get the same copy,
+ * and the other copies would be left behind.
+ */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
@@ -13,7 +16,10 @@ interface Replacement {
   readonly created: readonly Service[];
   /** The services that the same transaction removes. @default none */
   readonly gone?: readonly Service[];
-  /** The record of a deployment, in which the planner has noted the renames. @default sharing the data makes a rename */
+  /**
+   * The deployment's record, which lists the planned renames. @default a new service that mounts a removed one's data
+   * counts as its rename
+   */
   readonly planned?: StackSpec | null;
 }
 

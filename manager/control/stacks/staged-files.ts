@@ -1,10 +1,10 @@
-/** Removes the secrets and configs that were stored ahead of a deployment's transaction, if that has not followed. */
+/** Removes staged secrets and configs, which were stored ahead of a deployment's transaction, if that transaction never came. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { labelOf } from "../../../model/owner.ts";
 import { removeIfUnneeded } from "./object-writes.ts";
 import type { Controller, WithStore } from "../../store/controller.ts";
 
-/** A deployment takes seconds to store its files. One that takes longer than this is planned again. */
+/** How long a staged object is kept. Staging takes seconds; a deployment that takes longer than this is planned again. */
 export const STAGED_MS_MAX = 5 * 60_000;
 
 const KINDS = ["secret", "config"] as const;
@@ -26,7 +26,8 @@ export function stagedFileCollector({ store, clock }: WithStore<"clock">): Contr
       if (leftMs > 0) return leftMs === Infinity ? undefined : Math.min(leftMs, STAGED_MS_MAX);
       await store.updateInSteps(function* (tx) {
         const due = staged().filter((one) => one.leftMs <= 0);
-        // Those that somebody has put to use meanwhile stay. For the others, the removal replaces this update.
+        // An object that a service has begun to use stays, as an ordinary object. For unused ones, the removal below
+        // replaces this update.
         for (const { kind, object } of due) tx.update(kind, { ...object, isStaged: false });
         for (const [stack, files] of Map.groupBy(due, (one) =>
           labelOf(one.object.spec, STACK_LABEL),

@@ -61,7 +61,7 @@ import { isWithin, recordDigest, recordOf, specDigest } from "./read-stack.ts";
 import { deployedRecord, noteRemoval, servicesOf } from "./record.ts";
 import { checkSeparateCopies } from "./separate-copies.ts";
 
-/** The new revision, and the one that a rollback returns to. */
+/** The revisions that a service always keeps: the new one, and the one that a rollback returns to. */
 const REVISIONS_MIN = 2;
 
 export const listStacks: Rpc<"listStacks"> = async (
@@ -92,7 +92,10 @@ export const listStacks: Rpc<"listStacks"> = async (
 class Refusals extends Error {
   readonly all: StackRefusal[] = [];
 
-  /** The result of `check`, or nothing if it refuses. A conflict and an exceeded quota concern the whole deployment. */
+  /**
+   * Runs `check`, and collects its refusal instead of returning a result. A conflict, and an exceeded quota if it is
+   * the first refusal, are thrown: they concern the whole deployment.
+   */
   attempt<T>(kind: string, name: string, check: () => T): readonly T[] {
     try {
       return [check()];
@@ -140,7 +143,7 @@ function stepOf(
   if (!write.write) throw invalid("a write must create, update or remove a service");
   const asked = write.write === "update" ? write.update : write.remove;
   const stored = view.service.get(asked.id);
-  // It was removed since the deployment was planned.
+  // The service was removed since the deployment was planned.
   if (!stored) throw conflict();
   const version = specDigests[stored.id] ? { index: versionOf(stored) } : asked.version;
   if (write.write === "update")
@@ -148,7 +151,7 @@ function stepOf(
       updateDraft(view, { ...write.update, version }, modules.clock.now(), true),
     );
   checkVersion(stored, version);
-  // Its holds would end with it, and a successor could start on volumes that are half moved or half restored.
+  // Removing the service would drop its slot holds, and a successor could start on half moved or half restored volumes.
   if (stored.holds.some(({ isReleased }) => !isReleased))
     throw failedPrecondition(
       `service ${nameOf(stored)} cannot be removed while an operation on its data holds it, so nothing was deployed. Next: swarm backup operations`,
@@ -166,7 +169,10 @@ function checkSteps(name: string, steps: readonly Step[]): void {
   if (other) throw invalid(`service ${nameOf(other)} is not in stack ${name}`);
 }
 
-/** Refuses with the amount that the whole deployment needs. Each write is checked too, but would name only its own. */
+/**
+ * Checks the quota for the whole deployment, so that the error names the total. The check of each write would name
+ * only that write's share.
+ */
 function checkTotalQuota(view: StoreView, drafts: readonly Draft[]): void {
   if (drafts.some(({ isRollback }) => isRollback)) return;
   const usages: Usages = new Map();
@@ -176,7 +182,7 @@ function checkTotalQuota(view: StoreView, drafts: readonly Draft[]): void {
   checkQuota(totalChanges(changes).filter(({ Resource }) => Resource !== "priority"));
 }
 
-/** Writes the record, if the caller has access to all that it is about. Returns whether that is so. */
+/** Writes the stack's record if the caller may access all the stack's services. Returns whether it was written. */
 function writeRecord(
   tx: Transaction,
   { name, label, isRelease, returnsTo }: UpdateStackRequest,
@@ -188,12 +194,13 @@ function writeRecord(
   const present = servicesOf(view, name);
   const services = servicesOf(viewsAtEnd(view, end)(), name);
   const isForeign = stored !== undefined && !isWithin(label, stored);
-  // The record of another owner gives way, unless it still leads to data.
+  // A record that the caller may not access is replaced, unless its stack has left data behind.
   if (isForeign && leavesData(view, stored)) return false;
   if (services.length === 0 || ![...present, ...services].every((one) => isWithin(label, one)))
     return false;
   const gone = present.filter(({ id }) => end.get(id) === null);
-  // A later conversion could not tell what in the record is outdated.
+  // An earlier release stored the record in configs. They must be converted first: afterwards, a conversion could not
+  // tell which data is newer.
   for (const config of view.config.all())
     if (
       stackConfigOf(nameOf(config), config.spec?.annotations?.labels)?.stack === name &&
@@ -261,7 +268,7 @@ function* writeServices(
   const returned = created[0] ? formerTeamWarnings(view, created[0], call.caller) : [];
   // Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
-  // A request that only removes has no record, and counts like the removal of single services.
+  // A request that only removes services brings no record, so it is noted in the stored record like `service rm`.
   if (spec === null && drafts.length === 0) noteRemoval(tx, gone, modules.clock.now());
   checkTotalQuota(viewAfter(tx), drafts);
   yield;
@@ -280,7 +287,7 @@ function* writeServices(
       return writeDraft(tx, draft, writer);
     }),
   );
-  // The checks of the whole stack would judge an incomplete one.
+  // The checks below need the complete stack, and a refused write is missing from it.
   if (refusals.all.length > 0) throw refusals;
   checkSeparateCopies(view, { created, gone, planned: spec });
   checkServiceWrites(tx, {
@@ -289,7 +296,8 @@ function* writeServices(
     isStackRollback: request.returnsTo > 0,
   });
   yield;
-  // The deployment wins over an unfinished request for the services that it selects. A removal takes all its services or none.
+  // The deployment cancels the pending intents of the services that it selects. A pending removal is cancelled for all
+  // services, since it must not be partial.
   const left = new Set(request.leftIds);
   for (const service of servicesOf(view, name).filter(isPending))
     if (!end.has(service.id) && (left.has(service.id) || service.intent.action === "remove"))
@@ -312,7 +320,10 @@ function* writeServices(
   };
 }
 
-/** The transaction carries all revisions of each service that gets a new one. */
+/**
+ * Shrinks the transaction by trimming the revisions of each service that gets a new one, since a write carries all
+ * revisions of its service.
+ */
 function dropOldRevisions(tx: Transaction): void {
   for (const change of tx.changes) {
     if (change.kind !== "service" || change.action !== "update") continue;
@@ -361,7 +372,10 @@ async function transact(
   }
 }
 
-/** Revisions do not give way to new secrets and configs, because the caller can store those beforehand. */
+/**
+ * A transaction with new secrets or configs is not shrunk by dropping revisions: if it is too large, the caller stages
+ * those objects first.
+ */
 export const deployStack: Rpc<"deployStack"> = (modules, request, call) =>
   transact(
     modules,

@@ -114,7 +114,7 @@ export function itemOf(
       const service = view.service.get(id);
       const own = service ? serviceOn(network, service, view) : null;
       const handover = view.handover.get(id);
-      const found = handover ? giverOn(network, handover, own) : own;
+      const found = handover ? handoverSourceOn(network, handover, own) : own;
       return found ? { item: kind, service: found } : null;
     }
   }
@@ -263,7 +263,7 @@ function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortCon
 }
 
 /** A giver's item `own`, with the address and the ports that still lead to it. Nodes see an ordinary service. */
-function giverOn(
+function handoverSourceOn(
   network: OverlayNetwork,
   handover: Handover,
   own: OverlayService | null,

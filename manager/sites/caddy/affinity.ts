@@ -20,8 +20,8 @@ function securing(name: string): object {
 
 /** Undefined if any task may get a request. */
 export function affinityOf(route: Route): Affinity | undefined {
-  const { service, giver, path } = route;
-  const { https, clientPolicy } = giver?.handover ?? service.spec ?? {};
+  const { service, source, path } = route;
+  const { https, clientPolicy } = source?.handover ?? service.spec ?? {};
   if (https?.affinity === HttpsAffinity.COOKIE) {
     // Each path of a name may lead to another service.
     const name = `skep-affinity-${createHash("sha256").update(path).digest("hex").slice(0, 8)}`;

@@ -10,7 +10,8 @@ export const NAME_SERVER = "tcp/127.0.0.11:53";
 /** How long Caddy uses a list of tasks. It must be less than `PROXY_LAG_MS`. */
 const REFRESH = "250ms";
 
-export const servingIdOf = ({ service, giver }: Route): string => giver?.handover.id ?? service.id;
+export const servingIdOf = ({ service, source }: Route): string =>
+  source?.handover.id ?? service.id;
 
 /** The `dynamic_upstreams` of `reverse_proxy`. If no task serves, or no name server answers, Caddy takes its `upstreams`. */
 export function tasksOf(route: Route): object {

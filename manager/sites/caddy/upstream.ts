@@ -34,8 +34,8 @@ export const KEEPS_STREAMS = { stream_close_delay: "720h" } as const;
 
 const NEW_CONNECTIONS = { keep_alive: { enabled: false } } as const;
 
-const protocolOf = ({ service, giver }: Route): HttpsProtocol =>
-  (giver?.handover.https ?? service.spec?.https)?.protocol ?? HttpsProtocol.HTTP;
+const protocolOf = ({ service, source }: Route): HttpsProtocol =>
+  (source?.handover.https ?? service.spec?.https)?.protocol ?? HttpsProtocol.HTTP;
 
 export const speaksH2c = (route: Route): boolean =>
   protocolOf(route) === HttpsProtocol.H2C || protocolOf(route) === HttpsProtocol.GRPC;

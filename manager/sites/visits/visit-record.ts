@@ -6,8 +6,8 @@ import { isAnswered } from "../serving.ts";
 import { digestOf, type Route } from "../site-lookup.ts";
 
 /** A site that is being handed over, or is in maintenance, is visited afterwards. */
-export function needsVisits({ giver, maintenance }: Route): boolean {
-  return !giver && !maintenance;
+export function needsVisits({ source, maintenance }: Route): boolean {
+  return !source && !maintenance;
 }
 
 /** Unlike the digest of a host, it outlasts a renewal, and a change of the name's other paths. */

@@ -10,11 +10,11 @@ import { ALL_VOLUMES } from "../../../contract/api/stack-types.ts";
 
 interface Answered {
   readonly open: readonly DataQuestion[];
-  /** The volumes whose data is kept, by the volumes that the files lead to. */
+  /** The old volumes that the user chose to reuse, by the name of the new volume that the files would mount. */
   readonly kept: VolumeNames;
-  /** The volumes that take the place of those, for other mounts whose names lead there. */
+  /** Substitute volumes for other mounts, whose names would lead to a volume that is now reused. */
   readonly substitutes: VolumeNames;
-  /** The nodes' directories that the user has moved. */
+  /** The questions about bind-mounted directories whose data the user says to have moved. */
   readonly moved: readonly DataQuestion[];
   /** The services whose data is left behind on purpose. */
   readonly fresh: ReadonlySet<string>;
@@ -39,9 +39,11 @@ export function answerData(facts: Facts, match: ServiceMatch, choices: DeployCho
     { ...stack, directories },
     { predecessors, unpaired, live, volumes, usedBefore },
   );
-  // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
+  // Only stacks in Compose mode must answer. Others switch volumes as with Docker, including a removed stack that
+  // returns outside Compose mode.
   const isCompose = Boolean(stack.compose) || facts.live.some(isInComposeMode);
-  // But a new mount names no volume that it replaces, so hiding an image's volume takes an answer or the opt-out in every mode.
+  // The exception is a new mount that hides a volume declared by the image. The files do not show that loss, so in
+  // every mode it needs an answer or the label `skep.volume=start-empty`.
   const wanted = byName(stack.services);
   const mustAnswer = ({ service, from, possiblePredecessor }: DataQuestion): boolean =>
     isCompose ||
@@ -65,13 +67,16 @@ export function answerData(facts: Facts, match: ServiceMatch, choices: DeployCho
   return { open, kept, substitutes, moved, fresh, asked };
 }
 
-/** Sorts answers as users give them, by volume. `share` answers another question than `keep` and `leave`, so both may apply to one volume. */
+/**
+ * Splits the user's `[volume, answer]` pairs into `data` and `shared`. `share` answers a different question from
+ * `keep` and `leave`, so one volume may be in both.
+ */
 export function dataChoices(
   answers: readonly (readonly [string, string])[],
 ): Pick<DeployChoices, "data" | "shared"> {
   const others = answers.filter(([, answer]) => answer !== "share");
   return {
-    // `checkAnswers` refuses the rest.
+    // `checkAnswers` refuses answers other than `keep` and `leave`.
     data: Object.fromEntries(others) as DeployChoices["data"],
     shared: answers.flatMap(([volume, answer]) => (answer === "share" ? volume : [])),
   };

@@ -1,6 +1,7 @@
 /**
- * What a deployment does to the mounted files that tasks have changed (contract/file-volume.ts). Nodes prefer such a file to any
- * version of its secret, so a deployment loses nothing unless it changes the file's key, or no longer sends the file along.
+ * Plans what a deployment does to mounted project files that tasks have written to (contract/file-volume.ts). Such a
+ * file lives in a volume that is named after the file's key, and nodes prefer it to any version of the secret that
+ * delivers the file. So changes are lost only if the deployment changes the key, or no longer sends the file.
  */
 import {
   MAIN_CONTAINER,
@@ -28,7 +29,7 @@ import type { DataQuestion } from "./questions.ts";
 import { byName, nameOf, type Use } from "../../../contract/views/storage.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
-/** The keys of files, by the stems of their secrets. */
+/** The key of each file, by its stem: the name of its secret without the version. */
 type Keys = ReadonlyMap<string, string>;
 
 const allOf = ({ services, unselected = [] }: Stack): readonly ServiceSpec[] => [
@@ -36,7 +37,7 @@ const allOf = ({ services, unselected = [] }: Stack): readonly ServiceSpec[] => 
   ...unselected,
 ];
 
-/** A key that the volumes with these names do not have. */
+/** A key for the file whose volume name is not in `taken`. */
 function freeKey(stack: string, stem: string, taken: ReadonlySet<string>): string {
   for (let number = 1; ; number++) {
     const key = number === 1 ? stem : `${stem}-${number}`;
@@ -44,7 +45,10 @@ function freeKey(stack: string, stem: string, taken: ReadonlySet<string>): strin
   }
 }
 
-/** Init steps have no labels of their own, and go by those of the main container. */
+/**
+ * Writes `keys` to the label of the main container and of each sidecar with writable files. Init steps use the main
+ * container's label.
+ */
 function withKeys(spec: ServiceSpec, keys: Keys): ServiceSpec {
   const files = writableIn(spec);
   const entries = files
@@ -73,8 +77,9 @@ const isAt = (one: MountedFile, { container, target }: MountedFile): boolean =>
   one.container === container && one.target === target;
 
 /**
- * The stack whose files have the keys that they were deployed with. One that was moved in the project has the key of the file that
- * was at its target. That does not depend on whether a task has changed it, because one may do so as it stops.
+ * Gives the stack's writable files the keys that they were deployed with. A file that was moved within the project
+ * gets the key of the file that was mounted at the same target, even if no task has changed it yet: a task may write
+ * while it stops.
  * @param earlier the deployed services, and then the removed ones
  */
 export function withDeployedKeys(stack: Stack, earlier: readonly ServiceSpec[]): Stack {
@@ -104,7 +109,7 @@ export interface FileFacts {
   readonly versions: FileVersions;
 }
 
-/** Whether the file gets other content than `before` had at that target; undefined if that secret is gone. */
+/** Whether the file at `target` gets other content than it had in `before`; undefined if the earlier secret no longer exists. */
 function isEdited(
   { spec, before }: { readonly spec: ServiceSpec; readonly before: ServiceSpec },
   target: string,
@@ -120,7 +125,7 @@ function isEdited(
   return stored && !hasContentOf(stored, file);
 }
 
-/** Whether a container of the service has anything mounted there. */
+/** Whether any container of the service has a mount or a secret at `target`. */
 function mountsAt(spec: ServiceSpec, target: string): boolean {
   return containerSpecs(spec).some(({ Mounts = [], Secrets = [] }) =>
     [...Mounts.map(({ Target }) => Target), ...Secrets.map(({ File }) => File?.Name)].some(
@@ -166,7 +171,10 @@ function goesOn(Service: string, { target, volume }: MountedFile, isRoutine: boo
   return { Kind: "data", Action: "keep", Service, Subject: volume, Text, Weight };
 }
 
-/** Warns before an edit replaces changes that are in no volume, as on a node of release 0.6.0. No answer could keep those. */
+/**
+ * Warns if an edit replaces a file whose changes are not in a volume, as on a node of release 0.6.0. No answer could
+ * preserve them, so nothing is asked.
+ */
 function warnOfUnkeptChanges(
   onWarning: Warn,
   stack: Stack,
@@ -198,7 +206,10 @@ function warnOfUnkeptChanges(
   }
 }
 
-/** Asks before an edit of a changed file is either ignored or replaces the changes. Gives a file that is left behind a new key. */
+/**
+ * Asks which version to use if both a task and the user have changed a file. If the task's version is left behind, the
+ * file gets a new key and so a new volume.
+ */
 export function planChangedFiles(
   onWarning: Warn,
   stack: Stack,
@@ -227,7 +238,7 @@ export function planChangedFiles(
     for (const file of now.filter(({ volume }) => changed.has(volume))) {
       const isKnown = before && had.some((one) => isAt(one, file));
       const edited = isKnown ? isEdited({ spec, before }, file.target, stack, facts) : undefined;
-      // An answer for all volumes is one to the questions that are asked, and must not reset other files.
+      // An answer for all volumes (`*`) applies only to files that are asked about, so that it does not reset the others.
       const answer = edited ? answerFor(file.volume, choices) : choices.data?.[file.volume];
       if (answer === "leave") {
         keys.set(file.stem, freeKey(stack.name, file.stem, taken));

@@ -31,7 +31,10 @@ import type { Deployment } from "./deployment.ts";
 
 const FOLDERS_MAX = 10;
 
-/** Writing a job runs it again, so one that has not changed is left. Another service may have a new login. */
+/**
+ * An unchanged job is not written, because a write runs it again. Other unchanged services are written, since their
+ * registry login may be new.
+ */
 const isLeftJob = (one: PreparedService): boolean => !isChanged(one) && isJobSpec(one.spec);
 const isLeft = (one: PreparedService): boolean => one.isUntouched || isLeftJob(one);
 
@@ -77,9 +80,11 @@ export function changesOf(
     onWarning(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
-  // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
+  // Loading stored files changes their form. So an edit is compared with its base after the same round trip, not with
+  // the stored text.
   const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : kept;
-  // The first deployment after an upgrade drops a label by itself. A rollback still has to undo the user's last change.
+  // Changes that are no release: a stop or start, and the sticky label that the first deployment after an upgrade
+  // drops. A rollback must still undo the user's last real change.
   const isIncidental = (change: FieldChange): boolean =>
     isStopChange(change) || (Files === before && dropsSticky(change));
   const actions = new Map<string, Action>();

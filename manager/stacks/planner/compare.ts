@@ -28,7 +28,7 @@ function specOver(
   keepsImage: (container: string) => boolean,
 ): ServiceSpec {
   const { Placement } = Spec.TaskTemplate;
-  // The files have none. `up --force-recreate` gives the spec the next number.
+  // Compose files cannot set `ForceUpdate`, so the deployed value stays unless `up --force-recreate` has increased it.
   const ForceUpdate = spec.TaskTemplate.ForceUpdate || Spec.TaskTemplate.ForceUpdate;
   const live = containersIn(Spec);
   const kept = withImages(spec, (_, name) =>
@@ -42,7 +42,10 @@ function specOver(
   };
 }
 
-/** The mode of a service cannot change. One that was deployed before it counted as a job stays as it is. */
+/**
+ * A service's mode cannot change. So a service that was deployed as replicated stays so, even if the files now imply
+ * that it is a job.
+ */
 export function inDeployedMode(
   spec: ServiceSpec,
   live: Service | undefined,
@@ -55,7 +58,10 @@ export function inDeployedMode(
   };
 }
 
-/** `spec` as the API stores it for a team: with the owner, and without the short alias where another team has that name. */
+/**
+ * `spec` as the API would store it for a team: with the team label, and without a short network alias that the
+ * deployed service was denied because another team has it.
+ */
 function asStored(
   spec: ServiceSpec,
   { Spec }: Service,
@@ -78,7 +84,7 @@ function asStored(
   };
 }
 
-/** A change of placement or labels leaves the containers running. */
+/** The part of a spec whose change replaces containers. Placement and service labels do not. */
 function containerPartOf({ TaskTemplate }: ServiceSpec): ServiceSpec {
   const { Placement: _, ...rest } = TaskTemplate;
   return { TaskTemplate: rest };
@@ -93,7 +99,10 @@ export interface Comparison extends Pick<Prepared, "snapshot" | "versions"> {
   readonly untouched: ReadonlySet<string> | undefined;
 }
 
-/** @param service the one that `wanted` is written over */
+/**
+ * Resolves the images of `wanted`, and lists its differences from the deployed spec.
+ * @param service the deployed service that `wanted` updates, if any
+ */
 export function compareService(
   onWarning: Warn,
   wanted: ServiceSpec,

@@ -1,4 +1,4 @@
-/** The directories that the swarm may create for a service, as Compose does for `./data:/data`. */
+/** Decides which missing bind-mount directories nodes may create for a service, as Compose does for `./data:/data`. */
 import { isSystemPath } from "../../../contract/bind-mount.ts";
 import { CREATE_PATHS_LABEL, createdPaths } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
@@ -8,8 +8,8 @@ const NAMES_FILE =
   /^\/etc\/(?:localtime|timezone|hosts|machine-id)$|(?:\.(?:sock|socket|conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key)|\/Caddyfile)\/?$/;
 
 /**
- * Whether a missing path can be meant as a directory. One in place of a socket or of a file of settings would hide the
- * mistake. If the name misleads, the node rejects the task and names the path, so nothing is lost.
+ * Whether a missing path may be created as a directory. Creating one in place of a socket or a configuration file
+ * would hide the user's mistake. A wrong "no" is harmless: the node rejects the task and names the path.
  */
 function mayBeDirectory(path: string): boolean {
   return !isSystemPath(path) && !NAMES_FILE.test(path);
@@ -21,8 +21,9 @@ function sourcesOf(spec: ServiceSpec | undefined): readonly string[] {
 }
 
 /**
- * A mount is judged once, when it is first deployed. Later its directory exists, and that must not change the service.
- * @param isWanted whether a new mount asks for its directory
+ * Labels `spec` with the bind-mount paths that nodes may create. Each path is decided once, when it is first deployed:
+ * the directory exists afterwards, and that must not change the spec.
+ * @param isWanted whether the directory of a new mount should be created
  */
 export function withCreatedPaths(
   spec: ServiceSpec,

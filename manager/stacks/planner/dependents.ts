@@ -7,8 +7,9 @@ import { neededBy } from "../../../contract/views/dependencies.ts";
 import type { PreparedService } from "./prepared.ts";
 
 /**
- * With `restart: true` under `depends_on`, a service gets new tasks when its dependency does. And a job, such as a migration,
- * runs again if its dependency is among the `fresh` ones: what it has done is in the data that was left behind.
+ * With `restart: true` under `depends_on`, a service gets new tasks when its dependency does. A job, such as a
+ * migration, also runs again if its dependency is in `fresh` (starts without its earlier data), because the job's
+ * results were in that data.
  */
 export function withRestartedDependents(
   services: readonly PreparedService[],
@@ -16,7 +17,7 @@ export function withRestartedDependents(
   fresh: ReadonlySet<string>,
 ): readonly PreparedService[] {
   const replaced = new Set(services.flatMap((one) => (one.replacesTasks ? one.name : [])));
-  // A job's results are gone too if those of a job before it are. Each service comes after its dependencies.
+  // A job that depends on such a job must run again too. One pass is enough, since `services` is in dependency order.
   const emptied = new Set(fresh);
   for (const { name, spec } of compose ? services : []) {
     const runsOnce = isJobSpec(spec) && !spec.Labels?.[SCHEDULE_LABEL];

@@ -10,7 +10,7 @@ import { nodeName } from "../../../contract/views/swarm.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { recordedServices } from "../../../contract/views/recorded-services.ts";
 
-/** Identifies the kept files in an edit. A stack without services has none to edit. */
+/** The revision of the stored files, which an edit names to detect conflicts. A stack without services has no files to edit. */
 export function revisionOf({ Record: record, Services }: StackSnapshot): string {
   const last = record?.Files && Services.length > 0 && record.Releases.at(-1);
   return last ? `${last.Number}-${Date.parse(last.At)}` : NO_REVISION;
@@ -25,12 +25,12 @@ export function ownFiles(
   return all.filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === snapshot.Name);
 }
 
-/** Where the settings of each service come from. */
+/** The record's entry for each service, which says which of its settings came from the files and which were inferred. */
 export function originsIn(snapshot: StackSnapshot): readonly RecordedService[] {
   return [...recordedServices(snapshot.Record, snapshot.Services).values()];
 }
 
-/** The tasks that `isWanted` selects, each with the spec of its service around its own template. */
+/** The tasks that `isWanted` selects, each as its node and its service's spec with the task's own template. */
 export function taskSpecs(
   { Services, Tasks }: StackSnapshot,
   isWanted: (task: StoredTask) => boolean,

@@ -9,15 +9,15 @@ import type {
 import type { Consent } from "./next-record.ts";
 import type { VersionNames } from "../../../compose/kept-files.ts";
 
-/** Where an edit began. */
+/** The state of the stored files on which an edit is based. */
 export interface StackEdit {
-  /** The revision of the kept files. */
+  /** The revision of the stored files. */
   readonly revision: string;
-  /** The stack that they describe; undefined if none are kept. */
+  /** The stack that the stored files describe; undefined if there are none. */
   readonly base: Stack | undefined;
-  /** The versions of secrets and configs that they were deployed with. @default unknown */
+  /** The versions of secrets and configs that the stored files were deployed with. @default unknown */
   readonly baseVersions?: VersionNames | undefined;
-  /** The variables that the edit sets to their kept values. @default none */
+  /** The variables that the edit sets to the values that are already stored. @default none */
   readonly repeated?: readonly string[];
   /** Also undoes the changes that were made outside the files. */
   readonly revert: boolean;
@@ -26,16 +26,16 @@ export interface StackEdit {
 /** A request to deploy: the project, the facts about the client's machine, and the user's answers. */
 export interface Deployment extends DeployChoices {
   readonly stack: Stack;
-  /** Deploys only the difference from the kept files. */
+  /** If set, only the difference from the stored files is deployed. */
   readonly edit: StackEdit | undefined;
-  /** Undefined for a client that can neither ask nor copy. */
+  /** Facts about the client's machine. Undefined for a client that can neither prompt a user nor upload data. */
   readonly local: LocalFacts | undefined;
   readonly resolveImage: ResolveImage;
-  /** By registry. They are used to look digests up, and stored with the services for their nodes. */
+  /** Logins by registry. They are used to look up digests, and are stored with the services so that nodes can pull. */
   readonly logins: ReadonlyMap<string, RegistryLogin>;
   /** Whether only the plan is asked for. It repeats the notes that earlier deployments have given. */
   readonly isPlan: boolean;
-  /** The ID of the only plan that may be deployed. */
+  /** If set, the deployment is stored only if its plan has this ID. */
   readonly planned: string | undefined;
   readonly consent: Consent;
   /** The service for which only a one-off task is prepared. */

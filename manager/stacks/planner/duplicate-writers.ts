@@ -8,17 +8,20 @@ import { programOf, repositoryOf } from "./renames.ts";
 import { nameOf, writesOf } from "../../../contract/views/storage.ts";
 
 export interface DuplicateWriters extends SecondServer {
-  /** Whether they are servers of a known database, or exact copies, to which no user has agreed. Others may be workers for two queues. */
+  /**
+   * True for servers of a known database without the user's consent, and for exact copies. Other pairs may be
+   * legitimate, such as workers for two queues.
+   */
   readonly isLikelyWrong: boolean;
 }
 
-/** Two services are alike in some respect if they have a key in common. */
+/** Returns a key for each storage that the service writes to. Two services with a common key are duplicate writers of it. */
 type Keys = (spec: ServiceSpec) => readonly { readonly key: string; readonly source: string }[];
 
 const programKeys =
   (more: (spec: ServiceSpec) => unknown): Keys =>
   (spec) => {
-    // Images that are built have the names of their services, so only their digests tell.
+    // Built images are named after their services, so only their digests show whether they are the same.
     const built = repositoryOf(spec) ? "" : spec.Labels?.[IMAGE_LABEL]?.replace(/.*@/, "");
     const program = JSON.stringify([programOf(spec), built, more(spec)]);
     return writesOf(spec).map(({ place, source, subpath }) => {
@@ -33,7 +36,7 @@ function settingsOf({ TaskTemplate }: ServiceSpec): unknown {
   return [Env.toSorted(), mounts, files];
 }
 
-/** The clearest first. */
+/** The ways in which two writers can be alike, the strictest first. */
 const LIKENESSES: readonly { keysOf: Keys; isLikelyWrong: boolean }[] = [
   { keysOf: programKeys(settingsOf), isLikelyWrong: true },
   { keysOf: programKeys(() => ""), isLikelyWrong: false },
@@ -43,14 +46,15 @@ interface Writer {
   readonly spec: ServiceSpec;
   readonly source: string;
   readonly key: string;
-  /** The spec that it continues, if that has written to the source. */
+  /** The service's previous spec, if that already wrote to `source`. */
   readonly before: ServiceSpec | undefined;
 }
 
 /**
- * The pairs that the deployment would form: `servers`, and then copies of other programs. A project may well begin with two equal
- * workers, and a program has proved harmless if both have written there before.
- * @param predecessors the spec that each service continues, by its name
+ * The pairs of duplicate writers that the deployment would create: `servers`, and then copies of other programs. A
+ * copy counts only if it joins an existing writer: a project may start with two equal workers, and a pair that already
+ * shares the storage has proved harmless.
+ * @param predecessors each service's previous spec, by the service's name
  */
 export function findDuplicateWriters(
   specs: readonly ServiceSpec[],

@@ -1,4 +1,4 @@
-/** Applies an edit of a stack's kept files to what is deployed (docs/stacks.md, "Editing kept files"). */
+/** Applies an edit of a stack's stored files to what is deployed (docs/stacks.md, "Editing kept files"). */
 import { isDeepStrictEqual } from "node:util";
 import type { Stack } from "../../../compose/load.ts";
 import type { StackFile } from "../../../compose/objects.ts";
@@ -69,7 +69,7 @@ function referencesOf(spec: ServiceSpec | undefined, kind: Kind): readonly Refer
   });
 }
 
-/** The deployed specs, with the names of their networks, as files have them. */
+/** The deployed specs, with networks referred to by name as in Compose files, instead of by ID. */
 function liveSpecs({ Services, NetworkNames }: StackSnapshot): Specs {
   return byName(
     Services.map(({ Spec }): ServiceSpec => {
@@ -90,8 +90,8 @@ interface Around extends Pick<StackEdit, "baseVersions"> {
 }
 
 /**
- * The object that stands for a kept file: the version that was deployed, or what a rotation has put in its place. If the
- * version was not recorded, it is the one that services have now, or else the newest.
+ * The deployed secret or config for a name in the stored files: the recorded version, or the object that a rotation
+ * has put in its place. If no version was recorded, it is the one that services use now, or else the newest.
  */
 function deployedVersion(
   kind: Kind,
@@ -112,7 +112,8 @@ function deployedVersion(
     const isRecorded = (one: FileVersion): boolean => one.name === recorded;
     const createdAt = (object: string): number =>
       Date.parse(present.find(({ Spec }) => Spec.Name === object)?.CreatedAt ?? "");
-    // A rollback may also return to the result of an earlier rotation.
+    // Services may use the result of an earlier rotation after a rollback. An object that is older than the recorded
+    // version does not replace it.
     const isOlder = (one: FileVersion): boolean => createdAt(one.name) < createdAt(recorded);
     const rotated = used.find((one) => number(one) === 0 && !isOlder(one));
     return used.find(isRecorded) ?? rotated ?? stored.find(isRecorded);
@@ -127,7 +128,7 @@ function deployedVersion(
   return inUse ?? newest;
 }
 
-/** Gives a spec the digest or the build that the stack has for each of its images. */
+/** Returns a function that pins each image of a spec to the digest or build that is deployed for the same tag. */
 function imagePinner(base: Stack, live: Specs): (spec: ServiceSpec) => ServiceSpec {
   const pins = new Map<string, Pin & { readonly label: string }>();
   for (const spec of base.services) {
@@ -185,7 +186,8 @@ function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
   const known = JSON.stringify(wanted, (_, value: unknown) =>
     typeof value === "string" ? describePlaceholders(value) : value,
   );
-  // A placeholder in a key hides the whole map or list. The API sets the team's label, and a deployment three others.
+  // Fields with placeholders cannot be compared, and a placeholder in a key hides its whole map or list. The skipped
+  // labels are set by the API or the planner, not by the files.
   const unknown = fieldsOf(JSON.parse(known) as ServiceSpec);
   const fields = fieldsOf(spec);
   const skipped = new Set([
@@ -220,7 +222,7 @@ function sameFiles(
 
 /**
  * The deployed stack with the difference between `base` and `next` applied.
- * @throws SwarmError `invalid` if that needs a value that is not kept
+ * @throws SwarmError `invalid` if that needs a value that is not stored with the stack
  */
 export function applyEdit(
   onWarning: Warn,
@@ -230,7 +232,8 @@ export function applyEdit(
 ): Edited {
   const live = liveSpecs(snapshot);
   const { same, kept } = sameFiles(next, { base, baseVersions, live, snapshot, onWarning });
-  // References to a changed file must differ from the new ones, although the files use the same name.
+  // The base refers to a changed secret or config by a dummy version, so that the merge sees a difference although the
+  // name is the same.
   const before = new Map(kept);
   for (const key of KINDS.flatMap((kind) => base[kind].map(({ name }) => `${kind}/${name}`)))
     if (!same.has(key)) before.set(key, { ID: "replaced", name: "" });
@@ -253,9 +256,9 @@ export function applyEdit(
     }
     if (!old || !now) return [keepingStop(wanted, now)];
     const spec = mergeSpec(old, wanted, now);
-    // Sites and backups beside the files are no drift: every deployment keeps them.
+    // Sites and backup settings that were set outside the files are not drift, because every deployment preserves them.
     const source = { spec: now, written: Object.keys(old.Labels ?? {}) };
-    // Nor is the order of a site with data, which the planner chooses.
+    // The update order of a service with a site and data is not drift either, because the planner chooses it.
     const isPlanned = (field: string): boolean =>
       field === ORDER_FIELDS.update &&
       hasSiteAndData(now) &&

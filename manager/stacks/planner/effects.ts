@@ -31,10 +31,13 @@ import type { DuplicateWriters } from "./duplicate-writers.ts";
 import type { SwarmBackups } from "./facts.ts";
 
 export interface Change {
-  /** The deployed services, and the removed ones that this brings back or replaces. */
+  /** `live` are the deployed services. `removed` are the earlier removed ones that this change recreates or replaces. */
   readonly live: readonly ServiceSpec[];
   readonly removed: readonly ServiceSpec[];
-  /** The services that are written or stay as they are, and the left-over ones that stay too. */
+  /**
+   * `wanted` are the services that the change deploys, changed or not. `staying` are deployed services that are not in
+   * the files and are not removed.
+   */
   readonly wanted: readonly ServiceSpec[];
   readonly staying: readonly ServiceSpec[];
   /** The deployed services that the files have, but that are not part of the change. @default none */
@@ -43,12 +46,12 @@ export interface Change {
   readonly isInactive?: (spec: ServiceSpec) => boolean;
   /** The former spec of each renamed service, by its new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
-  /** Those of `live` and `removed` whose names go to other services. @default none */
+  /** The specs of `live` and `removed` whose names now belong to different services. @default none */
   readonly nameTaken?: ReadonlySet<ServiceSpec>;
   readonly volumes: readonly NodeVolume[] | undefined;
   /** @default the swarm has no schedule */
   readonly swarmBackups?: SwarmBackups | undefined;
-  /** The labels of each wanted service that do not come from the files. */
+  /** Whether a label of a wanted service was set outside the files. */
   readonly isBesideFiles: (service: string, label: string) => boolean;
 }
 
@@ -62,7 +65,7 @@ const effect =
 
 export const copyIn = (Weight: PlanEffect["Weight"]): Effect => effect("data", "copy-in", Weight);
 
-/** The effect of keeping the data of `volume` where the files now lead to `name`. */
+/** The effect of reusing the old `volume` for a mount that the files now call `name`. */
 export function keptUnder(service: string, name: string, volume: string): PlanEffect {
   const text = `${service} goes on with its data in the volume ${volume}, instead of getting ${name}. Later deployments remember that`;
   return effect("data", "hand-over", "notable")(service, volume, text);
@@ -73,7 +76,10 @@ export function movedTo({ service, from, to }: DataQuestion): PlanEffect {
   return effect("data", "hand-over", "notable")(service, to.source, text);
 }
 
-/** A mount gets other files, while the stack still uses the storage that it had. So nothing is left behind for the doctor to name. */
+/**
+ * The effect of a mount that switches to other data while the stack still uses its old storage. The action is `keep`,
+ * because nothing is left behind for `swarm doctor` to report.
+ */
 export function switchedBy(question: DataQuestion): PlanEffect {
   const { service, from } = question;
   return effect("data", "keep", "risky")(service, from.source, questionText(question).slice(0, -1));
@@ -152,7 +158,10 @@ function* dataEffects(change: Change): Iterable<PlanEffect> {
   }
 }
 
-/** The volumes that only an image declares go to the service with the same first name, unless a mount hides them. */
+/**
+ * Volumes that an image declares pass to the service with the same first name (its name before any rename), unless a
+ * new mount hides them.
+ */
 function* imageEffects({ live, removed, wanted, staying, volumes }: Change): Iterable<PlanEffect> {
   const nextOwners = holdersOf([...wanted, ...staying], (spec) => [imageOwnerOf(spec)]);
   for (const [owner, spec] of holdersOf([...live, ...removed], (one) => [imageOwnerOf(one)]))
@@ -168,7 +177,10 @@ function* imageEffects({ live, removed, wanted, staying, volumes }: Change): Ite
     }
 }
 
-/** In Compose, replicas share a volume. So the deployment from which on they do not says so. */
+/**
+ * Reports a service whose replicas begin to have a separate volume on each node. Users of Compose expect replicas to
+ * share a volume.
+ */
 function* spreadEffects({ live, wanted, renames }: Scaling): Iterable<PlanEffect> {
   const written = new Set(wanted.flatMap(writtenBy));
   const dividedBy = (spec: ServiceSpec | undefined): readonly string[] =>
@@ -184,7 +196,10 @@ function* spreadEffects({ live, wanted, renames }: Scaling): Iterable<PlanEffect
   }
 }
 
-/** Several replicas suggest that the service outlasts a node. So the deployment from which on they share one says so. */
+/**
+ * Reports a service whose replicas begin to be bound to one node by shared storage. Users expect several replicas to
+ * survive the loss of a node.
+ */
 function* togetherEffects({ live, wanted, renames }: Scaling): Iterable<PlanEffect> {
   const tieOf = (spec: ServiceSpec | undefined): string | undefined =>
     spec && isInComposeMode(spec) && mostReplicas(spec) > 1 && !isSpread(spec)
@@ -276,7 +291,7 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   }
 }
 
-/** The options of a site end with it. */
+/** Reminds the user that the password or allowlist of a site ends with the site. */
 function protectionRemark(spec: ServiceSpec): string {
   const labels = protectionOf(spec);
   return labels.length === 0
@@ -286,7 +301,7 @@ function protectionRemark(spec: ServiceSpec): string {
 
 type Holders = ReadonlyMap<string, ServiceSpec>;
 
-/** The services of the site and of the sites above it, the nearest first. */
+/** The services that serve `site` or one of its parent paths, the nearest first. */
 function holdersAbove(site: string, holders: Holders): readonly ServiceSpec[] {
   const parts = site.split("/");
   return parts.flatMap(
@@ -294,12 +309,15 @@ function holdersAbove(site: string, holders: Holders): readonly ServiceSpec[] {
   );
 }
 
-/** The service whose `label` protects the site: its own, or the nearest from which it inherits that. */
+/** The service whose `label` protects the site: the site's own service, or that of the nearest parent path with this label. */
 function protectorOf(site: string, holders: Holders, label: string): ServiceSpec | undefined {
   return holdersAbove(site, holders).find((spec) => protectionOf(spec).includes(label));
 }
 
-/** The requests for a site that ends go to the nearest site above it, or to a wildcard if its name has no site left. */
+/**
+ * Names the service that gets the requests of a removed site: that of the nearest parent path, or of a wildcard if the
+ * host name has no site left.
+ */
 function successorRemark(site: string, after: Holders): string {
   const nameIn = (url: string): string => url.replace(/\/.*/, "");
   const isNameServed = after.keys().some((url) => nameIn(url) === nameIn(site));
@@ -330,7 +348,10 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   }
 }
 
-/** Deleting a label from the file ends a protection, which a careless merge can do too. A path may then inherit another. */
+/**
+ * Reports sites that lose their password or allowlist, or inherit that of a parent path instead. A careless merge of
+ * the file can delete such a label.
+ */
 function* openedSites({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
   const before = holdersOf([...live, ...removed], (spec) => [nameOf(spec)]);
   const after = holdersOf([...wanted, ...staying], sitesIn);
@@ -348,7 +369,10 @@ function* openedSites({ live, removed, wanted, staying }: Change): Iterable<Plan
   }
 }
 
-/** The sites that a rollback closes to their present visitors. A service that gets another site back brings its protection along. */
+/**
+ * Reports sites to which a rollback adds a password or allowlist, locking out their present visitors. That happens
+ * when a site returns to a protected service.
+ */
 export function* closedSites(
   live: readonly ServiceSpec[],
   wanted: readonly ServiceSpec[],
@@ -372,7 +396,7 @@ function* leftOverEffects({ staying, renames, isInactive }: Change): Iterable<Pl
     const successor = successors.get(name);
     const site =
       sites && `, and ${successor ? `hands its site to ${successor}` : "ends its site"} (${sites})`;
-    // Only what is left behind becomes a finding of the doctor.
+    // Only the action `leave-behind` becomes a finding of `swarm doctor`.
     const [action, state] = isInactive?.(spec)
       ? (["keep", "stays as it is, because its profile is off"] as const)
       : (["leave-behind", "is not in the files"] as const);

@@ -13,31 +13,31 @@ import type { VolumeNames } from "../../../compose/volume-names.ts";
 /** Adds a line to the warnings of the plan. */
 export type Warn = (text: string) => void;
 
-/** What the user has asked for, beyond the files. */
+/** The user's options and answers for a deployment, in addition to the files. */
 export interface DeployChoices {
   /** Removes the services that the files no longer name. @default false */
   readonly prune?: boolean | undefined;
   /** As in Compose, the services of profiles that are off do not count as having left the files. @default false */
   readonly sparesInactive?: boolean | undefined;
-  /** The services that may be removed because another one would write to their storage. @default none */
+  /** The services that may be removed if another service would write to their storage. @default none */
   readonly handOver?: readonly string[] | undefined;
-  /** Whether all that have a new name may be removed for that reason. @default false */
+  /** Whether every renamed service may be removed when its successor would write to its storage. @default false */
   readonly handsOverRenamed?: boolean | undefined;
   /** The answers for mounts that get other storage, by the present volume, or `*` for all. @default none */
   readonly data?: Readonly<Record<string, DataAnswer>> | undefined;
-  /** The storage that two services may run one program on, or `*` for all. @default none */
+  /** The volumes or directories on which two services may run the same program, or `*` for all. @default none */
   readonly shared?: readonly string[] | undefined;
   /** The user has named the mode, so the stack may enter or leave Compose mode. @default false */
   readonly changesMode?: boolean | undefined;
-  /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
+  /** Sites in addition to those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
   readonly https?: readonly string[] | undefined;
-  /** Options of sites beside the files, like `web.password=users`. @default those of the last deployment */
+  /** Site options in addition to those in the files, like `web.password=users`. @default those of the last deployment */
   readonly httpsOptions?: readonly string[] | undefined;
 }
 
 export interface RunningTask {
   readonly nodeId: string;
-  /** That of its service, with the task's own template. */
+  /** The spec of the task's service, with the task's own template. */
   readonly spec: ServiceSpec;
 }
 
@@ -51,7 +51,7 @@ export interface SwarmBackups {
 export interface FilePlan {
   readonly open: readonly DataQuestion[];
   readonly effects: readonly PlanEffect[];
-  /** The volumes of those files, and those of them that the user has chosen to leave behind. */
+  /** `volumes` hold the changed files. `left` are those among them that the user has chosen to leave behind. */
   readonly volumes: readonly string[];
   readonly left: readonly string[];
 }
@@ -59,16 +59,16 @@ export interface FilePlan {
 export interface Facts {
   /** The stack as its files describe it. */
   readonly loaded: Stack;
-  /** What the names of its volumes stand for. */
+  /** Maps volume names in the files to the volumes that they stand for. */
   readonly names: VolumeNames;
-  /** `loaded` with those volumes. After an edit, its services also have what was changed outside the files. */
+  /** `loaded` with `names` applied. In an edit, its services also include the changes that were made outside the files. */
   readonly stack: Stack;
   readonly live: readonly ServiceSpec[];
-  /** The specs that tasks have or may return to. */
+  /** The specs that unfinished tasks still run, or that an update may roll back to. */
   readonly lagging: readonly ServiceSpec[];
-  /** Empty in an edit, and unless a service of a Compose project is global or has a site and data. */
+  /** The running tasks. Empty in an edit, and unless a service of a Compose project is global or has both a site and data. */
   readonly running: readonly RunningTask[];
-  /** From the stack's record. */
+  /** The last specs of removed services. This field and the next two come from the stack's record. */
   readonly removed: readonly ServiceSpec[];
   readonly services: readonly RecordedService[];
   readonly recordedVolumes: readonly RecordedVolume[];
@@ -78,7 +78,10 @@ export interface Facts {
   readonly files: FilePlan;
   /** Undefined if the swarm has no schedule. */
   readonly swarmBackups: SwarmBackups | undefined;
-  /** Of the client's machine: the project's directories that have files, and the volumes that Compose has left. */
+  /**
+   * On the client's machine: `filled` are the project's non-empty directories, and `engineVolumes` the volumes that
+   * Docker Compose has left.
+   */
   readonly filled: ReadonlySet<string>;
   readonly engineVolumes: ReadonlySet<string>;
 }
@@ -93,7 +96,8 @@ export function needsVolumes({
   const isVolume = (source: string): boolean => !source.startsWith("/");
   const earlier = [...live, ...removed].flatMap(writesOf).map(({ source }) => source);
   if (earlier.some((source) => isVolume(source) && !after.has(source))) return true;
-  // The volumes of images show only in the list. A service loses them with its name or program, or to a new mount.
+  // Volumes that an image declares appear only in the nodes' list. A service can lose them when its name or program
+  // changes, or when a new mount hides them.
   const has = byName(stack.services);
   const mayLoseImageVolumes = (spec: ServiceSpec): boolean => {
     const next = has.get(nameOf(spec));

@@ -16,7 +16,7 @@ import type { FileVersions } from "./file-versions.ts";
 
 const OWNER_BITS = 0o700;
 
-/** Whether two checkouts of one commit can have these modes. No usable umask takes anything from the owner. */
+/** Whether two file modes agree in the owner's bits, as two checkouts of one commit do: no usable umask clears those bits. */
 export const isSameForOwner = (a: number = 0, b: number = 0): boolean =>
   (a & OWNER_BITS) === (b & OWNER_BITS);
 
@@ -37,7 +37,10 @@ function withDeployedDirectories(
   return { ...container, Labels };
 }
 
-/** `stack`, in which each unchanged file and directory is as in `live`. A service that is recreated by force gets the folder's. */
+/**
+ * Gives each unchanged file and directory of `stack` the owner and mode that it has in `live`. With
+ * `--force-recreate`, a service gets those of the local folder instead.
+ */
 export function withDeployedAccess(
   stack: Stack,
   live: readonly ServiceSpec[],
@@ -48,7 +51,7 @@ export function withDeployedAccess(
   const services = stack.services.map((spec) => {
     if (spec.TaskTemplate.ForceUpdate) return spec;
     const own = live.find(({ Name }) => Name === spec.Name);
-    // Services share the copy of a writable file, so a new one follows the others.
+    // Services share the copy of a writable file, so a new service takes the owner and mode from the other services.
     const deployed = [...(own ? [own] : []), ...live]
       .flatMap(containerSpecs)
       .flatMap(({ Secrets = [] }) => Secrets);
@@ -80,7 +83,10 @@ const accessIn = (spec: ServiceSpec): string =>
     ])
     .join(" ");
 
-/** Says so if `kept`, the result of {@link withDeployedAccess}, differs from `given`: a chmod may have been meant. */
+/**
+ * Warns if `kept`, the result of {@link withDeployedAccess}, differs from `given`, since the user may have meant a
+ * chmod to be deployed.
+ */
 export function keptAccessWarnings(given: Stack, kept: Stack): readonly string[] {
   const keys = kept.services
     .filter((spec, at) => accessIn(spec) !== accessIn(given.services[at] ?? spec))

@@ -1,4 +1,7 @@
-/** A file that was deployed as a volume stays one, also if it could be sent along. Otherwise its service would lose what it wrote. */
+/**
+ * A project file that was once deployed as a volume stays a volume, even if it could now be sent as a secret.
+ * Otherwise its service would lose what it has written.
+ */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
@@ -12,7 +15,7 @@ import type { DeployChoices } from "./facts.ts";
 import { byName, nameOf, sourcesOf, usesOf } from "../../../contract/views/storage.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
-/** The volume that an earlier spec had in the file's stead, by its name or at its place; undefined if none had. */
+/** The volume that an earlier spec mounted for this file, found by its name or by the mount target; undefined if there is none. */
 function earlierVolume(
   { secret, volume }: SentFile,
   specs: readonly ServiceSpec[],
@@ -31,7 +34,7 @@ function earlierVolume(
 }
 
 /**
- * The stack in which such files are volumes, unless the user leaves them behind by name.
+ * Turns the files that were deployed as volumes back into volumes, unless the user answers `leave` for that volume.
  * @param earlier the deployed services, and then the removed ones
  */
 export function withDeployedVolumes(

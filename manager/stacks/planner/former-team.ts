@@ -26,10 +26,11 @@ function givenTo(team: string, stack: Stack): Stack {
 }
 
 /**
- * The stack to deploy. From a folder that has deployed it before, it is the same project, and stays the team's. Elsewhere, the same
- * name may mean an unrelated one, so either guess could give or take access. `--yes` is no answer, because scripts pass it to every
- * deployment.
- * @throws SwarmError `failed-precondition` if neither the caller, the folder, the files nor an object of the stack says who owns it
+ * Decides the owner of a project that has the name of a team's removed project. From a folder that has deployed it
+ * before, it stays the team's. From another folder it may be unrelated, and either guess could grant or revoke access.
+ * `--yes` does not decide, because scripts always pass it.
+ * @throws SwarmError `failed-precondition` if neither the caller, the folder, the files nor an object of the stack
+ * says who owns it
  */
 export function withFormerTeam(
   stack: Stack,

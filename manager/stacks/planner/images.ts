@@ -19,7 +19,7 @@ import { byName, nameOf } from "../../../contract/views/storage.ts";
 import { imageLabel } from "../../../compose/service.ts";
 import type { Deployment } from "./deployment.ts";
 
-/** A tag to resolve for a container that has `before` now. */
+/** A tag to resolve. `before` is the image that the container is pinned to now. */
 export interface ImageLookup {
   readonly image: string;
   readonly before: Pin;
@@ -43,7 +43,10 @@ export function withTag(spec: ServiceSpec): ServiceSpec {
   });
 }
 
-/** The spec without digests that came from a registry. That of a build, or of the files, is in the label too. */
+/**
+ * The spec without the digests that were resolved from a registry. A digest from a build or from the files stays: it
+ * is in the image label too.
+ */
 export function unpinned(spec: ServiceSpec): ServiceSpec {
   return withImages(spec, (image, name) =>
     spec.Labels?.[imageLabel(name)]?.includes("@")
@@ -95,7 +98,10 @@ export function imageLookups(
   return lookups;
 }
 
-/** What was found for a container. A service that is created again keeps the digest of an unchanged tag. */
+/**
+ * The result of the lookup for a container's image. Without a lookup, an unchanged tag keeps its digest, also if the
+ * service is recreated.
+ */
 export function foundFor(pins: Pins, image: string, before: Pin): FoundPin {
   if (!isTag(image)) return {};
   const isSame = before.image.includes("@") && tagOf(before.image) === tagOf(image);

@@ -18,7 +18,10 @@ import {
 import { nameOf } from "../../../contract/views/storage.ts";
 import { sitesIn } from "../../../contract/sites/site-option.ts";
 
-/** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
+/**
+ * Labels the service with its first name, after which the volumes that its image declares are named. A new service
+ * whose name is another service's first name gets a numbered one.
+ */
 function withFormerName(
   spec: ServiceSpec,
   before: ServiceSpec | undefined,
@@ -34,7 +37,10 @@ function withFormerName(
     : { ...spec, Labels: { ...spec.Labels, [FORMER_NAME_LABEL]: first } };
 }
 
-/** The services with what their predecessors hand on to them. `isGone` tells which services are not there afterwards. */
+/**
+ * The services with the sites, backup settings and first names that they inherit from their predecessors.
+ * @param isGone whether a service no longer exists after the deployment
+ */
 export function inherit(
   facts: Facts,
   { earlier, namesakes, nameTaken }: ServiceMatch,
@@ -58,7 +64,7 @@ export function inherit(
   });
   const given = givenSites(facts.loaded, https);
   const options = givenOptions(facts.loaded, httpsOptions);
-  // After a stack was removed, the services that had its sites still say how those are protected.
+  // Removed services count too, so that a site keeps its protection when a removed stack is deployed again.
   const served = new Set(facts.live.flatMap(sitesIn));
   const removed = facts.removed.filter((spec) => !sitesIn(spec).some((site) => served.has(site)));
   const holders = [...removed, ...facts.live].map(sourceOf);

@@ -1,4 +1,7 @@
-/** What a deployment in Compose mode does about the gap between a task that stops first and its successor. */
+/**
+ * Handles the downtime of `stop-first` updates in Compose mode: when an inferred order is written, and which
+ * interruptions are reported.
+ */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import type { Stack } from "../../../compose/load.ts";
@@ -24,9 +27,9 @@ export function runningTasks(snapshot: StackSnapshot, { compose }: Stack): reado
 }
 
 /**
- * The inferred order of a site with data follows its running tasks, so it is no reason to write the service: a deployment of
- * unchanged files would change something whenever a task is down. It comes with the next change. But `start-first` ends at once
- * if the files no longer have its reason.
+ * Keeps the deployed update order if the inferred order is the service's only change. The inference depends on running
+ * tasks, so unchanged files would otherwise cause an update whenever a task is down. The exception is `start-first`,
+ * which ends at once if the files no longer justify it.
  */
 export function withDeployedOrder(
   one: PreparedService,
@@ -45,7 +48,10 @@ export function withDeployedOrder(
   return { ...one, spec: withOrder(spec, order), changes: [] };
 }
 
-/** The notes of the services that this deployment interrupts. Those that were `told` stay while they are true, so that each is said once. */
+/**
+ * The notes about services that this deployment interrupts. Notes that were already shown (`told`) are returned while
+ * they hold, so that they stay recorded and are shown only once.
+ */
 export function interruptionNotes(
   services: readonly PreparedService[],
   live: readonly ServiceSpec[],
@@ -54,7 +60,7 @@ export function interruptionNotes(
 ): readonly string[] {
   const all = [...live, ...services.map(({ spec }) => spec)];
   const needed = new Set(all.filter(hasClients).flatMap(neededBy));
-  // A site often names only its migration, which names the database.
+  // Dependencies count transitively: a web service often depends only on its migration, which depends on the database.
   for (const name of needed)
     for (const other of all.filter(({ Name }) => Name === name).flatMap(neededBy))
       needed.add(other);

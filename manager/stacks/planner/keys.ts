@@ -43,7 +43,10 @@ export function withOfferedGpus(
   );
 }
 
-/** A warning for each existing service that was deployed without the effect of such keys, and gets it now. */
+/**
+ * Warns for each existing service that was deployed without the keys that `docker stack` ignores and now gets their
+ * effect, and for each that becomes a sidecar.
+ */
 export function newKeyWarnings({
   stack,
   services,

@@ -4,7 +4,7 @@ import { keepsToOneMachine } from "../../../compose/compose-mode.ts";
 import { hasSeveralCopies, localVolumes } from "../../../contract/views/volumes.ts";
 import { usesOf } from "../../../contract/views/storage.ts";
 
-/** `volume` and those that `services` link to it. */
+/** `volume` and all volumes that must be on the same node, because `services` mount them together. */
 export function linkedVolumes(
   volume: string,
   services: readonly ServiceSpec[],
@@ -34,7 +34,8 @@ export function volumesToPlace(
   );
   const now = single.filter((spec) => selected.includes(spec));
   const mounted = new Set(now.flatMap(localVolumes).filter((name) => !name.includes("{{")));
-  // Only a task creates a volume with its options. A plain one of that name would hide the device that they name.
+  // Volumes with driver options are left to their tasks to create. A plain volume of the same name would hide the
+  // device that the options name.
   const withOptions = now.flatMap(usesOf).filter(({ kind }) => kind !== "local");
   return [...mounted].filter((volume) => {
     if (existing.has(volume) || withOptions.some(({ source }) => source === volume)) return false;

@@ -1,4 +1,4 @@
-/** What a deployment needs from the client's machine, and from the person there. */
+/** What the client must copy from its machine, check or confirm with the user before a deployment is stored. */
 import { keepsToOneMachine } from "../../../compose/compose-mode.ts";
 import { imageVolumesOf } from "../../../compose/image-volumes.ts";
 import type { Stack } from "../../../compose/load.ts";
@@ -23,7 +23,7 @@ import { uploadableIn } from "../../../compose/volume-names.ts";
 const UNKNOWN_FILES =
   "the volumes of the nodes cannot be listed, so a changed service may have files in a volume that ends with its task";
 
-/** The directories with files whose volumes exist. */
+/** The project's non-empty directories whose volumes already exist in the swarm. */
 function copiedIn(
   { compose }: Stack,
   local: LocalFacts,
@@ -37,7 +37,7 @@ function copiedIn(
   });
 }
 
-/** The notes on what has become of each path of the project. A stack is told each of them once. */
+/** Notes that say how each mounted path of the project is deployed. Each note is shown once for a stack. */
 export function pathNotes(
   stack: Stack,
   local: LocalFacts,
@@ -75,7 +75,10 @@ export function engineWarnings(
     );
 }
 
-/** Where a new volume belongs. Services that share volumes need them all on one node. */
+/**
+ * The placement request for a new volume. It combines the constraints of all services that share volumes with it,
+ * since they need one node.
+ */
 function placeOf(
   Volume: string,
   { stack, services }: Prepared,
@@ -88,7 +91,7 @@ function placeOf(
     : mounting;
   const Constraints = users.flatMap((spec) => spec.TaskTemplate.Placement?.Constraints ?? []);
   const devices = users.flatMap((spec) => spec.Labels?.["skep.devices"] ?? []).join();
-  // The networks, secrets and configs of the service may not exist yet.
+  // The request leaves out the service's networks, secrets and configs, which may not exist yet.
   const { ContainerSpec, Resources, Placement } = users[0]?.TaskTemplate ?? {};
   const TaskTemplate = {
     ContainerSpec: { Image: ContainerSpec?.Image, Mounts: ContainerSpec?.Mounts },

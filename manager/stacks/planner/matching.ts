@@ -20,7 +20,7 @@ import {
   type Use,
 } from "../../../contract/views/storage.ts";
 
-/** Who is who, before and after. */
+/** Matches the deployed and removed services to those in the files. */
 export interface ServiceMatch extends Succession {
   readonly live: ReadonlyMap<string, ServiceSpec>;
   /** The deployed services, and the removed ones whose names are free. */
@@ -31,9 +31,9 @@ export interface ServiceMatch extends Succession {
   readonly unselected: readonly ServiceSpec[];
   /** Whether the files have the service, but not in an active profile. */
   readonly isInactive: (spec: ServiceSpec) => boolean;
-  /** `earlier` without the displaced ones. */
+  /** The earlier services by name, except those whose names now belong to different services. */
   readonly namesakes: ReadonlyMap<string, ServiceSpec>;
-  /** Those that have just left the files or given their name to another image, and that no service seems to continue. */
+  /** The services that have left the files or whose name now runs another image, and that have no apparent successor. */
   readonly unpaired: readonly ServiceSpec[];
 }
 
@@ -53,15 +53,16 @@ export function matchServices({ loaded, stack, live, removed, volumes }: Facts):
     ).map(({ service }) => service.Spec),
   );
   const added = stack.services.filter((spec) => !earlier.has(nameOf(spec)));
-  // A service that is parked in a profile, while a new one gets its program and its data, has been renamed.
+  // A service that moves to an inactive profile, while a new service gets its program and data, counts as renamed.
   const copied = new Set(added.flatMap(sameServerAndData));
   const isInactive = (spec: ServiceSpec): boolean =>
     Boolean(loaded.profiles?.has(nameOf(spec))) &&
     !sameServerAndData(spec).some((key) => copied.has(key));
   const unnamed = others.filter((spec) => !convertedToSidecar.has(spec));
   const deployed = byName(live);
-  // A service that was removed from a running stack was meant to end. It may be back only if its storage is mounted again,
-  // or if a service that newly has its image has a mount where it had its data. That leads to a question.
+  // A service that was removed from a running stack is a candidate for a rename only if its storage is mounted again,
+  // or if a service that newly runs its image has a mount at the target where its data was. The second case leads to a
+  // question.
   const mounted = sourcesOf(stack.services);
   const newcomers = stack.services.filter((spec) => {
     const namesake = earlier.get(nameOf(spec));
@@ -79,7 +80,8 @@ export function matchServices({ loaded, stack, live, removed, volumes }: Facts):
         (newPlaces.has(placeIn(spec, use)) && mayHaveData(contentOf(use.source, volumes), false)),
     );
   const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
-  // Of two that are alike down to their data, the one that is still deployed has the present settings.
+  // If a deployed and a removed service have the same program and data, the deployed one is the candidate: its
+  // settings are current.
   const isDeployed = (spec: ServiceSpec): boolean => deployed.has(nameOf(spec));
   const present = new Set(gone.filter(isDeployed).flatMap(sameProgramAndData));
   const isOutdated = (spec: ServiceSpec): boolean => {
@@ -105,7 +107,7 @@ export function matchServices({ loaded, stack, live, removed, volumes }: Facts):
   };
 }
 
-/** The renames, now that it is known which services start with `fresh` data. */
+/** The final renames, given the services that start without their earlier data (`fresh`). */
 export function settledRenames(
   { live, renames, namesakes, leftOver }: ServiceMatch,
   wanted: readonly ServiceSpec[],
@@ -116,21 +118,24 @@ export function settledRenames(
   return new Map(
     [...renames].flatMap(([name, former]) => {
       if (!fresh.has(name)) return [[name, former] as const];
-      // Backups and sites follow the data, if another new service has that.
+      // If exactly one other new service writes to the data, that service is the successor and gets the backups and sites.
       const data = new Set(writesOf(former).map(({ source }) => source));
       const newWriters = added.filter((spec) =>
         writesOf(spec).some(({ source }) => data.has(source)),
       );
       if (newWriters.length === 1)
         return newWriters.map((writer) => [nameOf(writer), former] as const);
-      // A service that stays beside one with fresh data was not renamed, and neither was one that had ended before.
+      // With fresh data, it is no rename if the former service stays deployed, or had been removed earlier.
       const hasEnded = live.size > 0 && !live.has(nameOf(former));
       return hasEnded || (!prune && leftOver.includes(former)) ? [] : [[name, former] as const];
     }),
   );
 }
 
-/** The renames of earlier deployments that had left the former service running. Its name may have gone to another one since. */
+/**
+ * The renames of earlier deployments that left the former service running. The program must match, because another
+ * service may have taken the name since.
+ */
 export function unfinishedRenames(
   { services, stack }: Facts,
   { earlier, namesakes, renames }: ServiceMatch,

@@ -86,7 +86,7 @@ function mergeContainers(label: string, specs: readonly ServiceSpec[]): string {
   const base = of(specs[0]);
   const next = of(specs[1]);
   const live = of(specs[2]);
-  // Steps are known only by their positions.
+  // Init steps have no names, so they can be merged by position only if all three lists have the same length.
   const isAligned = isSidecars || (base.size === next.size && base.size === live.size);
   const merged = isAligned ? mergeEntries(base, next, live) : next;
   const names = [...new Set([...next.keys(), ...merged.keys()])];

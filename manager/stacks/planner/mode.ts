@@ -14,7 +14,10 @@ export function changesMode(stack: Stack, live: readonly ServiceSpec[]): boolean
   return live.length > 0 && live.some(isInComposeMode) !== (stack.compose !== undefined);
 }
 
-/** Outside Compose mode, a stack that was removed would return on the folder's old files instead of its volumes. */
+/**
+ * Whether this may be a removed Compose project that returns outside Compose mode. It would bind-mount the folder's
+ * old files instead of using its volumes.
+ */
 export function mayMissVolumes(stack: Stack, live: readonly ServiceSpec[]): boolean {
   const mounts = stack.compose || live.length > 0 ? [] : stack.services.flatMap(mountsIn);
   return mounts.some(({ Type, ReadOnly }) => Type === "bind" && !ReadOnly);

@@ -1,4 +1,4 @@
-/** Finds the mount of the next release that stands where an earlier one had its data. */
+/** Pairs each mount that holds data with the mount that takes its place in the new specs. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
@@ -19,18 +19,21 @@ export interface MountPair {
   /** The spec that had `from`. */
   readonly before: ServiceSpec;
   readonly from: Use;
-  /** Its source is empty if the files mount nothing there. */
+  /** The new mount. Its source is empty if the files mount nothing in place of `from`. */
   readonly to: Use;
   /** False if another mount, or none, may be the one that is meant. */
   readonly isCertain: boolean;
-  /** Whether the subpaths are the data directories of a known database, which differ. @default they are those of the mounts */
+  /**
+   * Whether the subpaths of `from` and `to` are the old and new data directory of a known database. @default they are
+   * the mounts' own subpaths
+   */
   readonly isDatabase?: boolean;
 }
 
 export interface Predecessors {
   /** The spec that each service continues, by its name. */
   readonly predecessors: ReadonlyMap<string, ServiceSpec>;
-  /** The services that have left the files or given their name to another image, and that none seems to continue. */
+  /** The services that have left the files or whose name now runs another image, and that have no apparent successor. */
   readonly unpaired: readonly ServiceSpec[];
   readonly volumes: readonly NodeVolume[] | undefined;
 }
@@ -63,10 +66,10 @@ function followsTarget(spec: ServiceSpec, before: ServiceSpec, from: Use, to: Us
   );
 }
 
-/** Whether the data of a service's mount goes on to be used by another one. */
+/** Whether another service goes on using the data of the mount `from`. */
 type IsTakenOver = (before: ServiceSpec, from: Use) => boolean;
 
-/** A database's files go on only with a database: a service that merely makes backups of them does not count. */
+/** Only a database takes over a database's files: a service that mounts them for backups does not count. */
 function takenOverBy(wanted: readonly ServiceSpec[], sources: ReadonlySet<string>): IsTakenOver {
   const served = new Set(
     wanted.flatMap((spec) => databaseFilesOf(spec)).map(({ source }) => source),
@@ -84,11 +87,11 @@ const variablesOf = (spec: ServiceSpec): readonly string[] =>
 /** Variables that say nothing about the program. */
 const COMMON_VARIABLE = /^(TZ|LANG|LC_.*|P[UG]ID|UMASK|PORT|DEBUG|LOG_LEVEL|.*_PROXY)$/i;
 
-/** Many programs have their files in `/data` or in a web server's directory, so those say nothing by themselves. */
+/** Whether a mount target identifies a program. Short paths such as `/data`, and web roots, are used by too many programs. */
 const isTelling = (target: string): boolean =>
   /^(\/[^/]+){3}/.test(target) && !/\/(html|app)$/.test(target);
 
-/** Two services with one of these in common run the same kind of program, although their images may differ. */
+/** Keys for the service's kind of program. Two services that share a key run the same kind, even with different images. */
 function kindsOf(spec: ServiceSpec): readonly string[] {
   const repository = repositoryOf(spec);
   const variables = variablesOf(spec).filter((name) => !COMMON_VARIABLE.test(name));
@@ -101,7 +104,7 @@ function kindsOf(spec: ServiceSpec): readonly string[] {
   ];
 }
 
-/** The known databases whose mount keeps its target, but whose data directory is another one below it. */
+/** The mounts of known databases that keep their target, while the database's data directory changes. */
 function redirectedDatabases(spec: ServiceSpec, before: ServiceSpec): readonly MountPair[] {
   const olds = new Map(databasesIn(before).map((one) => [one.container, one]));
   return databasesIn(spec).flatMap(({ name, container, data }) => {
@@ -112,7 +115,7 @@ function redirectedDatabases(spec: ServiceSpec, before: ServiceSpec): readonly M
     const [from, to] = [at(before), at(spec)];
     if (!had || !from || !to) return [];
     const pair = { service: nameOf(spec), before, isCertain: false, isDatabase: true };
-    // It has been led out of this mount, to another one or to none.
+    // The data directory has moved out of this mount, to another mount or to none.
     if (data?.target !== had.target) {
       const other = writesOf(spec).find(({ place }) => place === `${container} ${data?.target}`);
       if (data?.key === had.key) return [];

@@ -17,7 +17,7 @@ import {
   type Previous,
 } from "./previous.ts";
 
-/** What a deployment does to a service. A stop or a start alone is neither. */
+/** What a deployment does to a service. Only stopping or starting it counts as neither. */
 export type Action = "write" | "remove";
 
 function hasServed(latest: StackRelease | undefined, { Services }: StackSnapshot): boolean {
@@ -49,7 +49,10 @@ function isAsDeployed(earlier: Earlier, live: Live | undefined): boolean {
   );
 }
 
-/** A service's entry. `carried` is its entry from a failed deployment, which is undone together with this one. */
+/**
+ * A service's entry in the rollback target. `carried` is its entry from a failed deployment, which a rollback undoes
+ * together with this one.
+ */
 function entryOf(
   Name: string,
   action: Action | undefined,
@@ -74,8 +77,9 @@ function entryOf(
 }
 
 /**
- * The record that applies after a deployment with `actions`, and its text. It describes the latest release if that has served
- * well, and else still the one before. It stays as it is if no service changes, and is empty for the first deployment.
+ * The rollback target after a deployment with `actions`, and its stored text. The target is the latest release if that
+ * succeeded, and otherwise stays the release before. It is unchanged if no service changes, and empty for the first
+ * deployment.
  */
 export function nextPrevious(
   snapshot: StackSnapshot,
@@ -88,7 +92,7 @@ export function nextPrevious(
   const live = liveByName(snapshot.Services);
   const latest = Releases?.at(-1);
   const isGood = hasServed(latest, snapshot);
-  // If no release has served well, a forced rollback undoes one deployment.
+  // If no release has succeeded yet, the target is the latest one, so that a forced rollback undoes one deployment.
   const kept = isGood || last?.Services.some(({ IsUnproven }) => IsUnproven) ? undefined : last;
   const carried = (kept?.Services.filter(isTouched) ?? []).filter(
     (one) => !isAsBefore(one, live.get(one.Name)) && isAsDeployed(one, live.get(one.Name)),

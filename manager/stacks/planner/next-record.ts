@@ -13,7 +13,7 @@ import type { VolumeNames } from "../../../compose/volume-names.ts";
 const FORMER_NAMES_MAX = 10;
 const NOTICES_MAX = 100;
 
-/** The names that a service has had, after it has continued `former`. */
+/** The former names of service `name`, including those of `former`, the service that it was renamed from. */
 export function formerNamesOf(
   name: string,
   former: ServiceSpec | undefined,
@@ -26,9 +26,9 @@ export function formerNamesOf(
 }
 
 /**
- * The volumes that the files write to, and the earlier ones. A name that the files no longer have is forgotten once its volume
- * has another, so that it can be used for something new.
- * @param loaded the stack with the names of its files
+ * The volume entries for the stack's record: the volumes that the files write to, and earlier entries. An earlier
+ * entry is dropped once its volume has another name, so that the old name can be used for a new volume.
+ * @param loaded the stack with the volume names as written in the files
  */
 export function recordedVolumes(
   loaded: Stack,
@@ -57,10 +57,10 @@ const noticeOf = ({ Kind, Service, Subject }: PlanEffect): StackNotice => ({
   Subject,
 });
 
-/** What a person has agreed to: nothing, the effects of this plan, or also what the doctor says about earlier ones. */
+/** What the user has confirmed: nothing, the effects of this plan, or also the notices of earlier deployments. */
 export type Consent = "none" | "plan" | "all";
 
-/** The notices for the doctor: the earlier ones, and what `effects` leave behind or end. */
+/** The notices that `swarm doctor` reports: the earlier ones, and one for each effect that leaves something behind or ends it. */
 export function noticesAfter(
   earlier: readonly StackNotice[],
   {
@@ -83,7 +83,8 @@ export function noticesAfter(
   const shown = new Set(consent === "plan" ? added.map(keyOf) : []);
   const isAgreed = (one: StackNotice): boolean =>
     consent === "all" || shown.has(keyOf(one)) || Boolean(answered?.has(one.Subject ?? ""));
-  // What is handed over ends if its receiver's update is rolled back. The leader shows these only then, and nobody has agreed.
+  // A site or backup schedule that is handed over ends if the target service's update is rolled back. The leader shows
+  // these notices only in that case, so they are never marked as confirmed.
   const passed = effects
     .filter(({ Kind, Action }) => Action === "hand-over" && Kind !== "data")
     .map(noticeOf);

@@ -14,7 +14,10 @@ import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import type { Deployment } from "./deployment.ts";
 import type { PreparedService } from "./prepared.ts";
 
-/** Whether all its tasks have ended by themselves. An update, a backup and a schedule start the next ones anyway. */
+/**
+ * Whether all tasks of the service have ended by themselves. False during an update or a slot hold, and for a
+ * schedule, which start new tasks anyway.
+ */
 function hasExited(service: Service, tasks: readonly Task[]): boolean {
   const { Spec, HeldSlots } = service;
   if (Spec.Labels?.[SCHEDULE_LABEL] || isUpdating(service) || HeldSlots?.length) return false;
@@ -22,7 +25,10 @@ function hasExited(service: Service, tasks: readonly Task[]): boolean {
   return !wantsNoTasks(Spec) && run.length > 0 && run.every(hasEnded);
 }
 
-/** @throws SwarmError `failed-precondition` if one is gone */
+/**
+ * The deployed services that `--no-recreate` only scales or starts.
+ * @throws SwarmError `failed-precondition` if one of them was removed meanwhile
+ */
 export function notRecreated(
   { stack, noRecreate }: Deployment,
   { Services, Tasks, NetworkNames }: StackSnapshot,

@@ -1,8 +1,11 @@
-/** What is worth knowing about a project is said by the deployment that makes it true, and not by every later one. */
+/**
+ * Shows each note about a project once, in the first deployment for which it holds. The stack's record has digests of
+ * the notes that were shown.
+ */
 import { createHash } from "node:crypto";
 import type { Warn } from "./facts.ts";
 
-/** Further notes are repeated. */
+/** The most digests that are recorded. Notes beyond this limit are shown again by each deployment. */
 const TOLD_MAX = 500;
 
 const digestOf = (note: string): string =>
@@ -16,7 +19,7 @@ export const withEarlier = (
   earlier: readonly string[],
 ): readonly string[] => [...new Set([...earlier, ...told])].slice(0, TOLD_MAX);
 
-/** Says those of `notes` whose digests are not among `told`. Returns the digests to record. */
+/** Shows the `notes` whose digests are not in `told`. Returns the digests to record. */
 export function tellNew(
   onWarning: Warn,
   notes: readonly string[],

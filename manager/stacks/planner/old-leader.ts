@@ -1,4 +1,7 @@
-/** What keeps a project as safe as it was in release 0.6.0, while a manager of that release can lead. */
+/**
+ * Keeps services bound to their data while a manager of release 0.6.0, which has no default volume policy, can become
+ * the leader.
+ */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { isInComposeMode } from "../../../contract/views/mode.ts";
 import { localDirectories, localVolumes, STICKY } from "../../../contract/views/volumes.ts";
@@ -9,7 +12,10 @@ function reliesOnDefaultPolicy(spec: ServiceSpec): boolean {
   return localVolumes(spec).length + localDirectories(spec).length > 0;
 }
 
-/** Makes a service with data sticky, because such a leader lets only those wait. Removing the label later restarts nothing. */
+/**
+ * Labels a service with data as sticky, because a 0.6.0 leader lets only sticky services wait for their node. Removing
+ * the label later restarts nothing.
+ */
 export function withWaitForOldLeader(spec: ServiceSpec): ServiceSpec {
   if (!reliesOnDefaultPolicy(spec)) return spec;
   return { ...spec, Labels: { ...spec.Labels, [STICKY.key]: STICKY.value } };

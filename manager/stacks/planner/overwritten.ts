@@ -12,7 +12,7 @@ function settings(changes: readonly FieldChange[], side: "Before" | "After"): Ma
     changes.flatMap((change): (readonly [string, unknown])[] => {
       const { Field, Entries } = change;
       if (Entries === undefined) return [[Field, change[side]]];
-      // The values in other lists are not known, so they equal no other.
+      // Other lists do not show their values. NaN equals no value, not even itself.
       if (!Field.endsWith("Env")) return [[Field, NaN]];
       return Entries.split(" ").map((word) => [
         `${Field} ${word.replace(/^[+-]/, "")}`,
@@ -23,8 +23,9 @@ function settings(changes: readonly FieldChange[], side: "Before" | "After"): Ma
 }
 
 /**
- * One effect for each revision whose settings `changes` overwrite, if somebody else has made it after the last release of
- * `person`. An older revision counts if it would be undone: a release from the editor keeps what the person's files lack.
+ * One effect for each revision by somebody else whose settings `changes` overwrite, if it is newer than the last
+ * release of `person`. An older revision counts if `changes` restore the value from before it, because a release from
+ * the editor preserves changes that the person's local files lack.
  */
 export function overwrittenChanges(
   service: string,
@@ -36,7 +37,7 @@ export function overwrittenChanges(
   const sinceMs = Date.parse(releases.findLast(({ Person }) => isOwn(Person))?.At ?? "") || 0;
   const open = settings(changes, "After");
   const effects: PlanEffect[] = [];
-  // The swarm has undone the revisions after the current one.
+  // Revisions after the current one were rolled back, so the search starts at the current one.
   for (let at = revisions.findLastIndex(({ Current }) => Current); at > 0 && open.size > 0; at--) {
     const { Spec, Person, Time, Revision: number } = revisions[at]!;
     const made = settings(serviceChanges(revisions[at - 1]!.Spec, Spec, new Map()), "Before");

@@ -1,6 +1,7 @@
 /**
- * Decides which services get plain copies of the project's files: those that are deployed that way, whose tasks must not be
- * replaced for it, and those that need a part of a volume while some Docker Engine cannot mount one.
+ * Decides which services get plain copies (read-only secrets) of the project's files, instead of writable files or
+ * volumes. These are services that are deployed that way, so that their tasks are not replaced, and those that need a
+ * volume subpath while some node's Docker Engine cannot mount one.
  */
 import { isDeepStrictEqual } from "node:util";
 import { VERSION_LABEL } from "../../../contract/api/extensions.ts";
@@ -28,7 +29,7 @@ import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import type { Warn } from "./facts.ts";
 
 const FILE_LABELS = [WRITABLE_SECRETS_LABEL, DIRECTORIES_LABEL];
-/** The labels that follow from the form of the files. */
+/** The labels whose values depend on whether files are deployed as plain copies, writable files or volumes. */
 const FORM_LABELS = [...FILE_LABELS, "skep.volume"];
 /** The first Docker Engine that mounts a part of a volume. */
 const ENGINE_WITH_SUBPATHS = 26;
@@ -37,7 +38,7 @@ const WRITE_BITS = 0o222;
 export interface FormFacts {
   readonly snapshot: StackSnapshot;
   readonly live: readonly ServiceSpec[];
-  /** An edit has no files, so it changes the form of no service. */
+  /** An edit has no access to the project's folder, so it cannot change how a service's files are deployed. */
   readonly isEdit: boolean;
 }
 
@@ -56,7 +57,7 @@ function secretsOf(spec: ServiceSpec) {
 const hasFileLabels = (spec: ServiceSpec): boolean =>
   [...containersIn(spec).values()].some(({ Labels }) => FILE_LABELS.some((one) => Labels?.[one]));
 
-/** The places of the files that are copies in `plain`, and in a volume in `spec`. */
+/** The container and target of each file that is a secret in `plain`, but in a volume in `spec`. */
 function placesInVolumes(spec: ServiceSpec, plain: ServiceSpec): readonly string[] {
   const sent = secretsOf(spec);
   return [...secretsOf(plain).keys()].filter((place) => !sent.has(place));
@@ -72,7 +73,7 @@ export function withFilesOf(spec: ServiceSpec, plain: ServiceSpec): ServiceSpec 
       ...Object.entries(container.Labels ?? {}).filter(([key]) => !FORM_LABELS.includes(key)),
       ...Object.entries(labels ?? {}).filter(([key]) => FORM_LABELS.includes(key)),
     ]);
-    // The text of a sidecar is compared, so it must not get an empty map.
+    // Sidecars are compared as JSON text, so an empty map of labels would count as a change.
     const { Labels: _, ...bare } = container;
     const labelled = Object.keys(Labels).length > 0 ? { ...container, Labels } : bare;
     return withContainer(labelled, { ...(Mounts && { Mounts }), ...(Secrets && { Secrets }) });
@@ -128,7 +129,7 @@ function lackOfSubpaths(nodes: readonly Node[]): string {
   return "";
 }
 
-/** The names of the services that get plain copies. Says why, and what changes that. */
+/** The names of the services that get plain copies. Warns for each with the reason, and with how to change that. */
 export function findPlainCopies(
   onWarning: Warn,
   stack: Stack,
@@ -144,7 +145,7 @@ export function findPlainCopies(
     const files = [...secretsOf(plain)].filter(([, { name }]) => ofProject.has(name));
     const inVolumes = files.filter(([place]) => placesInVolumes(spec, plain).includes(place));
     const mounted = (live ? mountsIn(live) : []).filter(({ Type }) => Type === "volume");
-    // Going back would take from the service what it has written.
+    // A service that already has writable files must not return to plain copies, or it would lose what it has written.
     const hasMovedOn =
       (live && hasFileLabels(live)) ||
       inVolumes.some(([, { target }]) =>
@@ -155,7 +156,8 @@ export function findPlainCopies(
     const lack = inVolumes.length > 0 && lackOfSubpaths(facts.snapshot.Nodes);
     if (lack) return `, because ${lack}`;
     if (!live) return "";
-    // Edits in the folder have reached the copy, but not the volume, and later ones would no longer arrive.
+    // Edits in the project's folder update a plain copy but not a volume. Switching to the volume would lose past and
+    // future edits.
     const copied = inVolumes.filter(([place]) => had.has(place)).map(([, { target }]) => target);
     if (copied.length > 0)
       return `, as it was deployed. To write to them in their volumes, add ${DATA_LABEL}: ${copied.join(",")} to its deploy.labels`;

@@ -48,10 +48,10 @@ interface Return {
 }
 
 interface Rollback {
-  /** Each comes after those that it depends on. */
+  /** In dependency order. */
   readonly returns: readonly Return[];
   readonly removed: readonly Service[];
-  /** Why removed services do not come back, by their names. */
+  /** Why a removed service cannot be recreated, by the service's name. */
   readonly missing: ReadonlyMap<string, string>;
 }
 
@@ -63,10 +63,13 @@ export interface RollbackInput extends RollbackRequest {
 }
 
 export interface PlannedRollback {
-  /** Its `Tasks` are those of a job, which does not run. The leader forecasts those of other services. */
+  /**
+   * Each service's `Tasks` is filled in for a job, which does not run again. The leader's forecast replaces it for
+   * other services.
+   */
   readonly plan: Omit<StackRollback, "Warnings">;
   readonly changes: StackChanges;
-  /** What needs an agreement, as sentences. */
+  /** The questions that the user must confirm, as sentences. */
   readonly questions: readonly string[];
 }
 
@@ -74,7 +77,7 @@ function obstacle(reason: ErrorReason, text: string, service?: string): Obstacle
   return { text, details: { reason, ...(service && { service }) } };
 }
 
-/** Its details are those of the first obstacle. */
+/** The error that refuses a rollback. It has the details of the first obstacle. */
 function refusal(stack: string, obstacles: readonly Obstacle[], isForceable = false): SwarmError {
   const causes = obstacles.map(({ text }) => text).join("; ");
   const force = isForceable ? "to roll it back all the same, add --force; or " : "";
@@ -91,7 +94,7 @@ function targetOf(earlier: Earlier, live: Live | undefined): ServiceSpec | undef
   return spec && live ? keepingProtection(spec, live.spec) : spec;
 }
 
-/** What makes the rollback of a service doubtful, so that only the user can decide. */
+/** Why rolling back this service is risky enough to need `--force`; undefined if it is not. */
 function forceableObstacleOf(
   name: string,
   earlier: Earlier | undefined,
@@ -135,7 +138,7 @@ function requestFor(spec: ServiceSpec): ServiceRequest {
 }
 
 /**
- * What a service needs to be as before: nothing, a write, or the reason why that is impossible.
+ * The write that returns a service to its earlier state, or the reason why that is impossible; undefined if nothing is needed.
  * @param distrust why specs from the record must not be used
  */
 function planReturn(
@@ -147,10 +150,10 @@ function planReturn(
   const { Name: name, Revision: revision } = earlier;
   const own = targetOf(earlier, live);
   if (!own) return live ? "its earlier revision is no longer kept" : "it has been removed since";
-  // Another service may have its sites now.
+  // Another service may serve the sites now. Their current protection must be preserved.
   const holders = services.filter(({ Spec }) => sharesSite(Spec, own));
   const target = holders.reduce((spec, { Spec }) => keepingProtection(spec, Spec), own);
-  // The managers take a live service's spec from its revision.
+  // The managers restore an existing service from its stored revision, so the planner cannot add that protection to its spec.
   if (live && differs(target, own))
     return "it would take back a site without the password or the ranges that this has now";
   if (live && !differs(target, live.spec) && (earlier.Spec || !isPaused(live.service)))
@@ -163,8 +166,8 @@ function planReturn(
 }
 
 /**
- * The services that return, go, or stay missing.
- * @throws SwarmError `failed-precondition` if one that exists or is needed cannot go back
+ * Sorts the services into those that are restored, those that are removed, and removed ones that cannot be recreated.
+ * @throws SwarmError `failed-precondition` if a service that exists or that another depends on cannot be restored
  */
 function selectServices(
   snapshot: StackSnapshot,
@@ -201,7 +204,7 @@ function selectServices(
   return { returns: inOrder(returns, ({ spec }) => spec), removed, missing };
 }
 
-/** All that only `--force` overrules. */
+/** The obstacles that `--force` overrides. */
 function forceableObstacles(
   snapshot: StackSnapshot,
   previous: Previous,
@@ -258,7 +261,10 @@ function changesShown(snapshot: StackSnapshot, { returns }: Rollback): readonly 
   });
 }
 
-/** Where the services' settings come from after the rollback. A service remembers the names that it has had since. */
+/**
+ * The record's service entries after the rollback: those of the earlier release, with the names that each service has
+ * had since.
+ */
 function originsAfter(
   present: readonly RecordedService[],
   { Origins = [] }: Previous,
@@ -284,9 +290,9 @@ function writesOf({ returns, removed }: Rollback): readonly ServiceWrite[] {
 }
 
 /**
- * Determines what a rollback changes. That depends only on the record and the present state, so a repeated rollback changes
- * nothing. The result is undefined if the nodes must be asked for their volumes first.
- * @throws SwarmError `failed-precondition` if a service cannot go back, or without `Force`, if that is doubtful
+ * Determines what a rollback changes. That depends only on the record and the present state, so a repeated rollback
+ * changes nothing. The result is undefined if the nodes must be asked for their volumes first.
+ * @throws SwarmError `failed-precondition` if a service cannot go back, or if the rollback needs `Force` and lacks it
  */
 export function planStackRollback(
   snapshot: StackSnapshot,
@@ -335,7 +341,7 @@ export function planStackRollback(
   if (forceable.length > 0) throw refusal(stack, forceable, true);
   const writes = writesOf(rollback);
   const Missing = [...missing].map(([name, why]) => `${name}: ${why}`);
-  // Without what autoscaling changes, so that a plan outlasts it.
+  // The plan's ID uses the specs without the autoscaler's changes, so that autoscaling does not invalidate the plan.
   const present = [...liveByName(services).values()].map(({ spec }) => spec);
   const Files = Buffer.from(previous.Files?.Data ?? "", "base64").toString();
   const { Notices = [], Folders, Told, Releases = [] } = snapshot.Record ?? {};

@@ -41,12 +41,12 @@ export interface Lookups {
   readonly policy: boolean;
 }
 
-/** A plan, and all that follows from it. It is the same whether or not it is then stored. */
+/** A plan with its writes, checks and warnings. Dry runs and real deployments compute the same draft. */
 export interface Draft {
   readonly plan: PlanOutline;
   readonly changes: StackChanges;
   readonly checks: Checks;
-  /** Whether the changes are to be stored: they were asked for, and the client has nothing to do first. */
+  /** Whether the changes are to be stored: this is no dry run, and the client has nothing to confirm or copy first. */
   readonly isFinal: boolean;
   readonly report: Pick<DeployedStack, "Services" | "Steps">;
   readonly local: LocalWork | undefined;
@@ -86,7 +86,7 @@ function beforeCopies(snapshot: StackSnapshot, local: LocalFacts | undefined): S
   return { ...snapshot, Volumes: snapshot.Volumes?.filter(({ Name }) => !copied.has(Name)) };
 }
 
-/** A one-off task needs the objects of its service, which itself is neither deployed nor changed. */
+/** Prepares a one-off task: its networks, secrets and configs are created, but its service is neither deployed nor changed. */
 function oneOffDraft(
   prepared: Prepared,
   service: string,
@@ -122,7 +122,8 @@ export function planStack(deployment: Deployment, findings: Findings): Draft | S
     return { Questions, Warnings: [...always] };
   }
   const plan = outlineOf(prepared);
-  // A caller that names a plan has got these with it. A command may have only the ID of one that another has shown.
+  // A caller that names a plan has already seen these warnings with that plan. A dry run shows them anyway, since it
+  // may have only the plan's ID.
   if (!oneOff && (planned === undefined || isPlan)) newKeyWarnings(prepared).forEach(onWarning);
   if (!isPlan && (local ? !local.IsReady : planned === undefined))
     for (const { Weight, Action, Text } of plan.Effects)

@@ -7,8 +7,8 @@ import { placementsIn } from "./deployed.ts";
 const PLAN_ID_CHARS = 12;
 
 /**
- * The content of secrets is left out. The id of the ingress network, which is random, keeps others from guessing the
- * rest: a plan's id may appear in a public log.
+ * A digest of all that the plan depends on, except the content of secrets. A plan's ID may appear in a public log, so
+ * the random ID of the ingress network salts it against guessing.
  */
 function planIdOf({
   stack,
@@ -21,7 +21,7 @@ function planIdOf({
 }: Prepared): string {
   const parts = [
     [...snapshot.NetworkNames].find(([, name]) => name === "ingress")?.[0],
-    // Not their versions, which also change with the progress of a rollout.
+    // The services' versions are left out, because they also change with the progress of a rollout.
     snapshot.Services.map(({ ID, Spec }) => [ID, Spec]),
     snapshot.Networks.map(({ Id }) => Id),
     stack.configs.map(({ data }) => Buffer.from(data).toString("base64")),
@@ -53,7 +53,7 @@ function* objectChanges(prepared: Prepared): Iterable<ObjectChange> {
     }
 }
 
-/** A plan for which the leader has yet to say what becomes of the tasks. */
+/** A plan without the leader's forecast of what happens to the tasks. */
 export interface PlanOutline extends Omit<StackPlan, "Services"> {
   readonly Services: readonly Omit<ServiceChange, "Tasks">[];
 }

@@ -36,7 +36,7 @@ export interface Plan {
   readonly pruned: ReadonlySet<string>;
   /** The names of the deployed services that are removed and created again. */
   readonly replaced: ReadonlySet<string>;
-  /** The nodes' directories to which the user has moved data. They are not created if they are missing. */
+  /** The host directories to which the user says to have moved data. Nodes must not create them if they are missing. */
   readonly movedPaths: ReadonlySet<string>;
   /** The volumes of the client's machine to copy into the swarm. */
   readonly uploads: readonly string[];
@@ -51,7 +51,7 @@ export interface Plan {
   readonly warnings: readonly string[];
 }
 
-/** Only the user can say what is meant. */
+/** The result if the deployment cannot be planned until the user answers questions. */
 export interface Unanswered {
   readonly questions: readonly Question[];
 }
@@ -82,7 +82,7 @@ function copiesOf(facts: Facts, stack: Stack, { data = {} }: DeployChoices): rea
   return [...directories, ...uploads];
 }
 
-/** A removed stack may have no record, but its directories' volumes show by their names. */
+/** Reconstructs the services of a removed stack that has no record, from the volumes that are named after its directories. */
 function forgottenServices({ stack, live, removed, volumes = [] }: Facts): readonly ServiceSpec[] {
   if (live.length + removed.length > 0 || !stack.compose) return [];
   return volumes
@@ -111,14 +111,14 @@ export function planDeployment(facts: Facts, choices: DeployChoices): Plan | Una
   checkMode(loaded, live, volumes, { isChosen: choices.changesMode ?? false, prune });
   const match = matchServices(facts);
 
-  // Which data does each mount get?
+  // Decide which data each mount gets.
   const answered = answerData(facts, match, choices);
   const { open, kept, moved, fresh, asked } = answered;
   const relocated = new Map([...kept, ...answered.substitutes]);
   const stack = withVolumeNames(facts.stack, relocated);
   const renamed = settledRenames(match, stack.services, fresh, prune);
 
-  // Which services have to go? An answer that is still open may well be to keep the data, so that is assumed.
+  // Decide which services must be removed. Open data questions are assumed to be answered with `keep`.
   const assumed = new Map(
     open.flatMap(({ to, kept: one }) => (one ? [[to.source, one] as const] : [])),
   );
@@ -178,7 +178,7 @@ export function planDeployment(facts: Facts, choices: DeployChoices): Plan | Una
   );
   const replaced = new Set([...nameTaken, ...transfers.map(({ from }) => from)]);
 
-  // What goes on, and what does not?
+  // Carry over the settings that are not in the files, and list the effects.
   const renames = new Map([...unfinishedRenames(facts, match), ...renamed]);
   const inherited = inherit(
     facts,
@@ -186,7 +186,8 @@ export function planDeployment(facts: Facts, choices: DeployChoices): Plan | Una
     { stack, renames, https, httpsOptions },
     (spec) => !staying.includes(spec) && !unselected.includes(spec),
   );
-  // The leader looks for the user's agreement in the spec, now and when a service is started or scaled later.
+  // Consent to share a database's storage is stored in the spec, because the leader checks it now and at each later
+  // start or scaling.
   const agreed = groupBy(
     duplicates.filter((one) => one.isRefused && isShared(one)),
     (one) => one.service,
@@ -223,7 +224,7 @@ export function planDeployment(facts: Facts, choices: DeployChoices): Plan | Una
     return !["create", "keep"].includes(Action) || !told.some((one) => one.Subject === Subject);
   });
 
-  // What does the next deployment have to know?
+  // Build the record that the next deployment reads.
   const entries = new Map(facts.services.map((one) => [one.Name, one]));
   const own = loaded.services.map(({ Name = "", Labels }): RecordedService => ({
     Name,

@@ -42,7 +42,7 @@ import type { Deployment } from "./deployment.ts";
 export interface Findings {
   readonly snapshot: StackSnapshot;
   readonly pins: Pins;
-  /** Whether a manager can lead that lets only sticky services wait for their volumes. */
+  /** Whether a manager of release 0.6.0 can become the leader. It lets only sticky services wait for their volumes. */
   readonly mayLackPolicy: boolean;
   /** Why the leader refuses the first fixed addresses of these services. */
   readonly refusedAddresses: ReadonlyMap<string, string>;
@@ -112,7 +112,7 @@ function planData(
     files,
     live,
     lagging: mayTransferStorage(live, stack.services) ? laggingSpecs(snapshot) : [],
-    // An edit must keep a stop-first that a user has set outside the files.
+    // An edit infers no order from running tasks, so that it keeps a `stop-first` that a user has set outside the files.
     running: edit?.base ? [] : runningTasks(snapshot, stack),
     removed,
     services: originsIn(snapshot),
@@ -183,7 +183,7 @@ function overwrittenBy(
   );
 }
 
-/** Says the notes that the last deployment did not have. Returns the digests of all, for the record. */
+/** Shows the notes that the last deployment did not have. Returns the digests of all current notes, for the record. */
 function tellNotes(
   onWarning: Warn,
   { stack }: Plan,
@@ -250,7 +250,7 @@ export function prepare(
     leftOver: unnamed.filter((one) => !plan.pruned.has(serviceName(one))),
     pruned: unnamed.filter((one) => plan.pruned.has(serviceName(one))),
     replaced: snapshot.Services.filter((one) => plan.replaced.has(serviceName(one))),
-    // An edit that does not touch such a service leaves it as it was deployed.
+    // In an edit, only the deployed specs count: if the sidecar's owner is untouched, the service stays as it is.
     convertedToSidecar: findSidecarConversions([...sidecars], stack.services),
     told: tellNotes(onWarning, plan, services, deployment, snapshot),
   };

@@ -8,38 +8,38 @@ import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
 export interface PreparedService {
   readonly name: string;
-  /** It names secrets and configs as the files do, without their versions. */
+  /** The new spec. It names secrets and configs as the files do, without their versions. */
   readonly spec: ServiceSpec;
-  /** Undefined if it does not exist yet. */
+  /** The deployed service; undefined if it does not exist yet. */
   readonly service: Service | undefined;
   readonly changes: readonly FieldChange[];
-  /** Whether it exists, and the changes give it new containers. @default false */
+  /** Whether the service exists and the changes replace its containers. @default false */
   readonly replacesTasks?: boolean;
-  /** Undefined if its access to nodes stays as it is. */
+  /** How the service's access to its host changes; undefined if it does not. */
   readonly access: HostAccessChange | undefined;
-  /** Its spec is the deployed one, with the versions that it has now. @default false */
+  /** Whether `spec` comes from the deployed service, and so already has the versions of its secrets and configs. @default false */
   readonly isAsDeployed?: boolean;
-  /** The deployment does not concern it, so it is neither validated nor written. */
+  /** Whether the deployment leaves the service out, so that it is neither validated nor written. */
   readonly isUntouched: boolean;
-  /** What has failed and is tried again; it follows the word "retries". */
+  /** What has failed and is tried again, as the end of the sentence "Service NAME retries …". */
   readonly retry?: string | undefined;
 }
 
 /** A deployment without open questions, compared with what is deployed. */
 export interface Prepared {
-  /** For the stack's record. */
+  /** The digests of the notes that were shown, for the stack's record. */
   readonly told: readonly string[];
   readonly stack: Stack;
-  /** What it was planned on. */
+  /** The state on which the deployment was planned. */
   readonly snapshot: StackSnapshot;
   readonly plan: Plan;
   readonly versions: FileVersions;
-  /** Each comes after those that it depends on. */
+  /** In dependency order. */
   readonly services: readonly PreparedService[];
-  /** The services that the files no longer name: those that stay, and those that are removed. */
+  /** The services that are no longer in the files: `leftOver` stay deployed, and `pruned` are removed. */
   readonly leftOver: readonly Service[];
   readonly pruned: readonly Service[];
-  /** They are removed, and a new service gets their name. */
+  /** The services that are removed and created again under the same name. */
   readonly replaced: readonly Service[];
   readonly convertedToSidecar: readonly SidecarConversion[];
 }

@@ -1,6 +1,6 @@
 /**
- * The release that a rollback returns to, as JSON in its record. The specs stay in the revisions of their services, where
- * no client can forge them.
+ * The stored format of a stack's rollback target, which is JSON in the stack's record. For existing services it holds
+ * only revision numbers: the specs stay in the services' revisions, where no client can forge them.
  */
 import { verifiedName } from "../../../contract/local-user.ts";
 import { readJson } from "../../../compose/kept-files.ts";
@@ -19,24 +19,27 @@ export interface Earlier {
   readonly Revision?: number | undefined;
   /** The spec to go back to, if the deployment removed the service, and its revisions with it. */
   readonly Spec?: ServiceSpec | undefined;
-  /** The revision that the deployment left it with. Any other was made outside it. */
+  /**
+   * The service's revision after the deployment. If the current revision differs, the service was changed outside the
+   * deployment.
+   */
   readonly Deployed: number;
   /** The spec to go back to had failed, or had not run yet. */
   readonly IsUnproven?: boolean | undefined;
 }
 
-/** This is a stored format. */
+/** The release that a rollback returns to. This is a stored format. */
 export interface Previous {
   readonly Services: readonly Earlier[];
-  /** The JSON of the kept files, in base64; absent if there were none. */
+  /** The JSON of the stored Compose files, in base64; absent if there were none. */
   readonly Files?: { readonly Data?: string | undefined } | undefined;
   /** Where the services' settings came from. Without it, a rollback keeps the present entries. */
   readonly Origins?: readonly RecordedService[] | undefined;
   /** The number of the release that it describes. Skep 0.6 did not store it. */
   readonly Release?: number | undefined;
-  /** How many failed deployments lie between it and the last one. */
+  /** How many failed deployments lie between this release and the last deployment. */
   readonly Skipped: number;
-  /** It has taken over specs from a record that somebody else wrote. */
+  /** Whether it includes specs from a record that another person wrote. */
   readonly IsForeign?: boolean | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** What the files do not say, and would cost data if it were guessed wrongly. */
+/** The questions that a deployment asks when the files are ambiguous and a wrong guess would lose data. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { keepsRunning } from "../../../contract/database.ts";
@@ -36,13 +36,16 @@ export interface WriterQuestion {
 export interface DataQuestion {
   readonly kind: "data";
   readonly service: string;
-  /** The service that has the data, if the files do not show whether `service` continues it; otherwise empty. */
+  /** The earlier service that has the data, if it is unclear whether `service` is its new name; otherwise empty. */
   readonly possiblePredecessor: string;
   readonly from: Use;
   readonly to: Use;
   /** Whether a database is led to another directory of the same storage. Only a user can move its files there. */
   readonly isWithin: boolean;
-  /** What the new name has to stand for, so that the data is kept; undefined if no name can do that. A path stands for itself. */
+  /**
+   * The location that the new volume name must map to, so that the data is reused; undefined if no mapping can do
+   * that. For a bind mount it is the new path.
+   */
   readonly kept: Location | undefined;
   /** Whether `from` is a mounted file that a task has changed, and `to` what the files would put in its place. @default false */
   readonly isFile?: boolean;
@@ -57,7 +60,7 @@ export type Question = WriterQuestion | DataQuestion | DuplicateWriterQuestion;
 
 export type DataAnswer = "keep" | "leave";
 
-/** The storage whose files or backups pass to a renamed service only if `former` goes, even if that is stopped. */
+/** The storage whose data or backups pass to a renamed service only if `former` is removed, even if `former` is stopped. */
 function handedOn(
   former: ServiceSpec,
   begun: readonly string[],
@@ -68,17 +71,17 @@ function handedOn(
   return [...uses, ...imageUsesOf(former, volumes)].map(({ source }) => source);
 }
 
-/** Where a service begins to write to storage that one of `staying` writes to. */
+/** One question for each service of `staying` whose storage a service of `wanted` begins to write to. */
 export function writerQuestions(
   wanted: readonly ServiceSpec[],
   staying: readonly ServiceSpec[],
   facts: {
-    /** Without those whose names go to other services. What these wrote, their namesakes only begin to write. */
+    /** The deployed specs, except those whose names go to different services: such a service is a new writer of the storage. */
     readonly live: ReadonlyMap<string, ServiceSpec>;
     readonly renames: ReadonlyMap<string, ServiceSpec>;
-    /** Only in Compose mode does a renamed service get the volumes of its image. */
+    /** The swarm's volumes, to find those that images declare. Only in Compose mode does a renamed service get them. */
     readonly imageVolumes: readonly NodeVolume[];
-    /** A stopped database that starts has had its storage before, but is a second server all the same. */
+    /** Second database servers on one storage. A stopped database that starts counts too, although it is no new writer. */
     readonly servers: readonly SecondServer[];
   },
 ): readonly WriterQuestion[] {
@@ -110,7 +113,7 @@ export function writerQuestions(
       return { kind: "writer", service, leftOver: nameOf(other), source, isRename };
     });
   });
-  // One question for each service that has to go, by preference about its successor.
+  // Ask once for each service that must be removed, preferably about its renamed successor.
   return [...groupBy(questions, ({ leftOver }) => leftOver).values()].map(
     (own) => own.find(({ isRename }) => isRename) ?? own[0],
   );
@@ -121,7 +124,10 @@ export function isRetargeted({ from, to }: Pick<DataQuestion, "from" | "to">): b
   return from.source === to.source && from.subpath === to.subpath && from.target !== to.target;
 }
 
-/** The directory in `from`'s volume that the root of `to`'s would have to be. */
+/**
+ * The location that the volume name of `to` must map to, so that the mount gets the data of `from`; undefined if there
+ * is none.
+ */
 function keptLocation(stack: string, { from, to, isCertain }: MountPair): Location | undefined {
   if (isRetargeted({ from, to })) return { Volume: to.source };
   if (!isCertain || from.kind !== to.kind || from.source === to.source) return undefined;
@@ -164,7 +170,7 @@ export function dataQuestions(
       (from.source === to.source || !isMeant(to)) &&
       mayHaveData(contentOf(from.source, volumes), live.get(nameOf(before)) === before),
   );
-  // A name cannot stand for two volumes.
+  // One volume name cannot map to two locations, so mounts that disagree cannot reuse their data.
   const unclear = new Set(
     [...groupBy(changed, ({ to }) => to.source)].flatMap(([source, own]) => {
       const locations = own.map((pair) => JSON.stringify(keptLocation(stack.name, pair)));
@@ -178,7 +184,7 @@ export function dataQuestions(
     const isWithin = isDatabase && from.source === to.source;
     return { kind: "data", service, possiblePredecessor, from, to, isWithin, kept };
   });
-  // Any number of new services may resemble an old one, and the answer is the same for all.
+  // Several new services may resemble one old service. The answer is the same for all, so only the first is asked about.
   const byStorage = groupBy(
     questions.filter(({ possiblePredecessor }) => possiblePredecessor),
     ({ from }) => from.source,
@@ -193,7 +199,7 @@ function useText({ source, subpath }: Use): string {
   return subpath === "" ? storageText(source) : `${subpath} in ${storageText(source)}`;
 }
 
-/** What is in doubt, as a sentence. */
+/** The problem that a question is about, as a sentence. */
 export function questionText(question: Question): string {
   if (question.kind === "duplicate-writer" && question.service === question.other)
     return `The replicas of ${question.service} would each run a database server on ${storageText(question.source)}, which damages it.`;

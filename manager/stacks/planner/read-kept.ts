@@ -1,4 +1,4 @@
-/** Reads a stack's kept files, for showing and for editing them. */
+/** Reads the Compose files that are stored with a stack, for showing and for editing them. */
 import { NO_REVISION, type KeptStack } from "../../../contract/api/stack-types.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { placeholdersIn } from "../../../compose/placeholder.ts";
@@ -23,7 +23,7 @@ export function editConflict(stack: string): SwarmError {
 }
 
 /**
- * What is kept at `revision`; undefined for {@link NO_REVISION}.
+ * The stored files and inputs at `revision`; undefined for {@link NO_REVISION}.
  * @throws SwarmError `exists` unless that is the stack's current revision
  */
 export function keptAt(snapshot: StackSnapshot, revision: string): Kept | undefined {

@@ -8,7 +8,7 @@ export interface Checks {
   readonly stack: string;
   readonly places: Stack["places"];
   readonly refusals: readonly StackRefusal[];
-  /** The services that the leader would refuse only as a consequence of those. */
+  /** The services that the leader would refuse only as a consequence of `refusals`. */
   readonly affected: ReadonlySet<string>;
   /** The services whose mode would change, and whether each is a job now. */
   readonly changedModes: ReadonlyMap<string, boolean>;

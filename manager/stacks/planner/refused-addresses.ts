@@ -1,6 +1,6 @@
 /**
- * Fixed addresses that a service cannot have. A service that is deployed without them, as by `docker stack`, goes on
- * that way, unless it would lose one that it has.
+ * Handles fixed addresses that a service cannot have. If the service is already deployed without them, as by `docker
+ * stack`, it gets a warning and stays so. It is an error if the service would lose an address that it has.
  */
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
@@ -16,8 +16,8 @@ const addressesOf = ({ Labels }: ServiceSpec): readonly string[] =>
 const goesOn = (name: string): string => `Service ${name} goes on without its fixed address`;
 
 /**
- * Judges the mistakes that the files show.
- * @throws SwarmError `invalid` with those of services that are new, or would lose an address
+ * Reports the invalid fixed addresses that the loader has found in the files.
+ * @throws SwarmError `invalid` for services that are new, or that would lose an address
  */
 export function checkRefusedAddresses(
   onWarning: Warn,

@@ -5,7 +5,10 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { nameOf, writesOf } from "../../../contract/views/storage.ts";
 
-/** The image without its version. One that is built has the name of its service, which says nothing here. */
+/**
+ * The service's image without tag or digest. Empty for a built image, whose name comes from the service's name and so
+ * cannot show a rename.
+ */
 export function repositoryOf(spec: ServiceSpec): string {
   const { Labels, TaskTemplate } = spec;
   const image = Labels?.[IMAGE_LABEL] ?? TaskTemplate.ContainerSpec?.Image ?? "";
@@ -20,7 +23,7 @@ export function programOf(spec: ServiceSpec): string {
   return JSON.stringify([repositoryOf(spec), Command, Args]);
 }
 
-/** A sign that two specs are of one service. They show it if they share one of its keys. */
+/** One kind of evidence for a rename. It holds for two specs if it returns a common key for them. */
 type RenameEvidence = (spec: ServiceSpec) => readonly string[];
 
 export const sameProgramAndData: RenameEvidence = (spec) =>
@@ -36,7 +39,10 @@ const sameProgram: RenameEvidence = (spec) => {
 const sameProgramAndPlace: RenameEvidence = (spec) =>
   writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`);
 
-/** Like {@link sameProgramAndData}, but the options of a command may differ. What follows `-c` is a command itself. */
+/**
+ * Like {@link sameProgramAndData}, but ignores the command's options. The argument of a shell's `-c` counts as part of
+ * the command.
+ */
 export function sameServerAndData(spec: ServiceSpec): readonly string[] {
   const { Command = [], Args = [] } = spec.TaskTemplate.ContainerSpec ?? {};
   const words = [...Command, ...Args];
@@ -49,7 +55,7 @@ export function sameServerAndData(spec: ServiceSpec): readonly string[] {
   return writesOf(spec).map(({ place, source }) => `${program} ${place} ${source}`);
 }
 
-/** Only these outweigh a name that has stayed in the files. */
+/** The evidence that shows a rename even if the old name is still in the files. */
 const STRONG_EVIDENCE: readonly RenameEvidence[] = [sameProgramAndData, sameProgramAndPlace];
 
 /** The strongest first. */
@@ -64,8 +70,8 @@ const EVIDENCE: readonly RenameEvidence[] = [
 ];
 
 /**
- * Pairs services that the files add with those that they no longer have. A pair counts only if neither has another candidate
- * with the same sign, so nothing is guessed among equals.
+ * Pairs services that the files add with those that they no longer have. A pair counts only if neither has another
+ * candidate with the same evidence, so that ambiguous cases are never guessed.
  * @returns the former spec by the new name
  */
 export function findRenames(
@@ -115,7 +121,8 @@ export function findSuccession(
   const changed = wanted.flatMap((spec) => {
     const old = earlier.get(nameOf(spec));
     if (!old || programOf(old) === programOf(spec)) return [];
-    // With its name and its data it is the same service, unless it has become exactly what another one was.
+    // A service that keeps its name and data is the same service, unless it now has exactly the program and data of
+    // another earlier service.
     const keepsData = writesOf(old).some(({ place, source }) =>
       writesOf(spec).some((use) => use.place === place && use.source === source),
     );

@@ -1,7 +1,7 @@
 /**
- * The services that give their storage to another, although the files still have their names. An update would not do for
- * them: it keeps the old task until the new one is ready, and a failed one takes the storage back by itself. So they are
- * removed and created again, and the managers hold the next writer as they do after a rename.
+ * Finds services that stay in the files but give their storage to another service. An update is unsafe for them: it
+ * keeps the old task until the new one is ready, and its automatic rollback takes the storage back. So they are
+ * removed and created again, and the managers delay the next writer as after a rename.
  */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
@@ -22,7 +22,10 @@ function writersIn(specs: readonly ServiceSpec[]): readonly Writer[] {
 
 const keyOf = ({ name, source }: Writer): string => `${name} ${source}`;
 
-/** Whether a service begins to write to some storage, while one that may have written to it before stays. */
+/**
+ * A cheap test of whether storage may change its writer: some service gets a new writable mount, and some deployed
+ * service stays.
+ */
 export function mayTransferStorage(
   live: readonly ServiceSpec[],
   wanted: readonly ServiceSpec[],
@@ -35,7 +38,10 @@ export function mayTransferStorage(
   );
 }
 
-/** Several replicas that write to one storage are made for that, as are jobs. */
+/**
+ * Whether the service expects to be the only writer of `source`. Jobs, and several replicas on one storage, are
+ * designed to share it.
+ */
 function writesAlone(spec: ServiceSpec, source: string): boolean {
   const { Replicas = 1 } = spec.Mode?.Replicated ?? {};
   return !isJobSpec(spec) && (Replicas <= 1 || source.includes("{{"));
@@ -59,7 +65,7 @@ export function findStorageTransfers(
     const spec = deployed.get(name);
     const newWriters = next.get(source);
     if (!spec || !newWriters || !names.has(name) || !writesAlone(spec, source)) return [];
-    // Storage that one of its writers keeps is meant to be shared.
+    // If an earlier writer keeps the storage, it is being shared and not transferred.
     if (newWriters.some((one) => one.name === name || had.has(keyOf(one)))) return [];
     const Service = newWriters[0].name;
     const Text = `${Service} takes over ${storageText(source)} once ${name} has stopped. For that, ${name} is removed and created again`;

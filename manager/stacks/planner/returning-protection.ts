@@ -1,4 +1,4 @@
-/** Says when a site's password or ranges return from a removed service. */
+/** Reports when a site inherits a password or IP allowlist from a removed service. */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
@@ -6,7 +6,10 @@ import type { Facts } from "./facts.ts";
 import { givenOptions, protectionOf } from "./settings.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
 
-/** The labels of protection that `specs` can hand on: those of the first with that site, and of the first with that name. */
+/**
+ * The protection labels that a service can inherit from `specs`: those of the first spec with `site`, and of the first
+ * spec called `name`.
+ */
 function protectionIn(specs: readonly ServiceSpec[], site: string, name: string): Set<string> {
   const holder = specs.find((spec) => sitesIn(spec).includes(site));
   const namesake = specs.find((spec) => nameOf(spec) === name);
@@ -14,8 +17,9 @@ function protectionIn(specs: readonly ServiceSpec[], site: string, name: string)
 }
 
 /**
- * A removed service's protection is remembered even after a later holder of its site has ended it. Forgetting it sooner would open the
- * site whenever that holder is rolled back or moves to another name. So it can return although the user does not expect it.
+ * The record remembers a removed service's protection even after a later service with that site has ended it.
+ * Otherwise a rollback or rename of the later service would open the site. So the protection can return unexpectedly,
+ * and the plan says so.
  */
 export function* returningProtection(
   { loaded, live, removed }: Facts,

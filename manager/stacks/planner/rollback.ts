@@ -1,4 +1,7 @@
-/** Plans a rollback with the steps of a deployment. It restores specs as they were, so it cannot keep data under another name, or replace a service. */
+/**
+ * Checks a rollback with the same steps as a deployment. A rollback restores specs unchanged, so it can neither map a
+ * volume to another name nor recreate a service to transfer its storage.
+ */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
@@ -27,7 +30,7 @@ import { isDirectoryVolume } from "../../../contract/directory-volume.ts";
 export interface RollbackFacts {
   readonly stack: string;
   readonly live: readonly ServiceSpec[];
-  /** The specs that tasks have or may return to. */
+  /** The specs that unfinished tasks still run, or that an update may roll back to. */
   readonly lagging: readonly ServiceSpec[];
   /** The volumes and directories that a started task has mounted, and so may have written to. */
   readonly used: ReadonlySet<string>;
@@ -37,7 +40,10 @@ export interface RollbackFacts {
   readonly missing: ReadonlyMap<ServiceSpec, string>;
   /** Those of `live` that are removed. */
   readonly removed: readonly ServiceSpec[];
-  /** Whether it passes over failed deployments. It may then take only some services back, so its result need never have run. */
+  /**
+   * Whether the rollback skips failed deployments. It may then restore only some services, a combination that may
+   * never have run.
+   */
   readonly isMixed: boolean;
   readonly recordedVolumes: readonly RecordedVolume[];
   /** The swarm's volumes; undefined if they were not listed. */
@@ -51,9 +57,9 @@ export interface Obstacle {
 }
 
 export interface RollbackPlan {
-  /** Why it must not be carried out. */
+  /** The reasons to refuse the rollback. */
   readonly obstacles: readonly Obstacle[];
-  /** What even a script has to agree to, as sentences: mounts that turn empty or get older data, and exact copies of a writer. */
+  /** The sentences that even a script must confirm: mounts that turn empty or get older data, and duplicate writers. */
   readonly questions: readonly string[];
   /** The former spec of each service that gets its earlier name back. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
@@ -68,7 +74,7 @@ export function specsAfter({
   return [...byName([...live.filter((spec) => !removed.includes(spec)), ...returning]).values()];
 }
 
-/** The services that would begin to run one program on one storage, and of which one returns. */
+/** The pairs of services that would begin to run the same program on one storage, where at least one is being restored. */
 function returningDuplicates(
   { live, returning }: RollbackFacts,
   wanted: readonly ServiceSpec[],
@@ -78,14 +84,17 @@ function returningDuplicates(
   const servers = secondServers(
     wanted.map((spec) => ({ spec, before: deployed.get(nameOf(spec)), isRollback: true })),
   );
-  // The leader looks at a stopped database when it is started.
+  // Stopped databases are left out, because the leader checks them when they are started.
   const active = wanted.filter((spec) => !isStopped(spec) || databaseFilesOf(spec).length === 0);
   return findDuplicateWriters(active, predecessors, servers).filter(
     ({ service, other }) => names.has(service) || names.has(other),
   );
 }
 
-/** After renames, a mixed result can have a service under both its names. */
+/**
+ * Whether duplicate writers forbid the rollback. Restoring only one of the pair could run a renamed service under both
+ * its names.
+ */
 function isRefused({ returning, isMixed }: RollbackFacts, pair: DuplicateWriters): boolean {
   const returns = (name: string): boolean => returning.some((spec) => nameOf(spec) === name);
   return pair.isRefused || (isMixed && returns(pair.service) !== returns(pair.other));
@@ -120,7 +129,7 @@ function switchedMounts(
       usedBefore: sources,
     },
   );
-  // A release that failed before it ran must stay easy to undo.
+  // Storage that no task has mounted needs no question, so that a release that failed before it ran stays easy to undo.
   const isUnused = ({ from, to }: DataQuestion): boolean => {
     const content = contentOf(from.source, volumes);
     // A user may have moved data to a path that replaces another.

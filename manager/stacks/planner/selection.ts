@@ -1,4 +1,7 @@
-/** Refuses to deploy only a part of an edit, if that part alone would give storage a second writer, or hide a question. */
+/**
+ * Refuses to deploy only some of the files' services, if that would give storage a second writer or suppress a
+ * question about data.
+ */
 import { keepsRunning } from "../../../contract/database.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { Stack } from "../../../compose/load.ts";
@@ -48,7 +51,10 @@ function withAllServices({ stack, ...facts }: Facts): Facts {
   return { ...facts, stack: { ...stack, services, unselected: [] } };
 }
 
-/** The names of the removed services that go on once the unselected ones are deployed: by their names, or else by their data. */
+/**
+ * The names of the services that a later deployment of the unselected services will continue, under the same name or
+ * as a rename with the same data.
+ */
 export function continuedLater(facts: Facts): ReadonlySet<string> {
   const { unselected } = facts.stack;
   if (!unselected) return new Set();
@@ -60,9 +66,10 @@ export function continuedLater(facts: Facts): ReadonlySet<string> {
 }
 
 /**
- * Once a service uses a new volume, it counts as meant, and nobody is asked before another service leaves its data for it.
+ * Refuses to create a volume that an unselected service would switch to. Once the volume is in use, the planner takes
+ * it for intended, and would not ask before that service leaves its data.
  * @param selected the services to deploy, with the volumes that they would get
- * @throws SwarmError `failed-precondition` if the files give a service that is left as it is such a volume
+ * @throws SwarmError `failed-precondition`
  */
 export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: DeployChoices): void {
   const { stack, live } = facts;

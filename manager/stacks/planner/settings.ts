@@ -1,6 +1,6 @@
 /**
- * Sites and backup schedules can be set beside the files: with `swarm up --https`, or with `swarm service update` as the doctor
- * suggests. A deployment keeps those, and ends only what the files had and no longer have.
+ * Sites and backup schedules can be set outside the files, with `swarm up --https` or `swarm service update`. A
+ * deployment preserves those settings, and removes only settings that the files had and no longer have.
  */
 import type { Labels } from "../../../contract/api/base-types.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
@@ -33,7 +33,7 @@ const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
 export const isProtection = (label: string): boolean =>
   [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
 
-/** The labels with the password and the ranges that the service has. */
+/** The service's protection labels: its password and its IP allowlist, if set. */
 export const protectionOf = (spec: ServiceSpec | undefined): readonly string[] =>
   Object.entries(spec?.Labels ?? {}).flatMap(([label, value]) =>
     value && isProtection(label) ? label : [],
@@ -131,7 +131,10 @@ export function withGivenOptions(
   );
 }
 
-/** A kept option names a version of its secret. By the files' name for it, the site gets their present content. */
+/**
+ * An inherited site option names one version of a secret. This replaces it with the secret's name in the files, so
+ * that the site gets the current content.
+ */
 export function withSecretsOfFiles(spec: ServiceSpec, { secrets }: Stack): ServiceSpec {
   return withSiteSecrets(spec, (name) =>
     secrets.some((one) => one.name === name)
@@ -151,7 +154,7 @@ function besideFiles({ spec, written }: Source, isMeant: (label: string) => bool
   return Object.fromEntries(labels.filter(([key]) => isMeant(key) && !written.includes(key)));
 }
 
-/** `labels` without the `carried` ones whose main label has ended. */
+/** `labels` without the inherited (`carried`) options that need a label which is no longer set. */
 function withoutOrphans(labels: Labels, carried: Labels): Labels {
   const isOrphan = (label: string): boolean => {
     const { needs } = SERVICE_OPTIONS[label] ?? {};
@@ -172,7 +175,10 @@ function siteLabels(source: Source, { claimed, isCompose }: Surroundings): Label
   return { ...others, [HTTPS_LABEL]: sites, ...(wasGiven && { [GIVEN_SITES_LABEL]: sites }) };
 }
 
-/** An operator may have set a command for the earlier spec. It must not run with what only an admin can give to the new one. */
+/**
+ * Whether `spec` has more access to its host than `before`. An inherited backup command, which an operator may have
+ * set, must not run with access that only an admin can grant.
+ */
 function gainsAccess(before: ServiceSpec, spec: ServiceSpec, networkNames: Names): boolean {
   const powersOf = (one: ServiceSpec): readonly string[] => [
     ...usesOf(one).flatMap(({ isBind, source, isWritten }) =>
@@ -196,7 +202,7 @@ function backupLabels(spec: ServiceSpec, source: Source, around: Surroundings): 
   if (isJobSpec(spec)) return none ? { [NO_BACKUP_LABEL]: none } : {};
   const hasCommand = COMMAND_LABELS.some((label) => labels[label] && !spec.Labels?.[label]);
   if (hasCommand && gainsAccess(source.spec, spec, around.networkNames)) return {};
-  // What the files say about having backups at all wins.
+  // If the files turn backups on or off, that overrides the inherited labels.
   if (spec.Labels?.[NO_BACKUP_LABEL] === "true") return {};
   return none && !spec.Labels?.[BACKUP_LABEL] ? { ...labels, [NO_BACKUP_LABEL]: none } : labels;
 }
@@ -216,8 +222,9 @@ export function withGivenSites(spec: ServiceSpec, given: string | undefined): Se
 }
 
 /**
- * `spec` with the sites and backup settings that its `sources` had beside the files. The files win, and then the first source.
- * @param hasOwnSites whether the command line has said which sites it has, even none
+ * `spec` with the sites and backup settings that its `sources` had outside the files. The files take precedence, and
+ * then the first source.
+ * @param hasOwnSites whether the command line sets the service's sites, even to none
  */
 export function withKeptSettings(
   spec: ServiceSpec,
@@ -242,7 +249,10 @@ export function sharesSite(a: ServiceSpec, b: ServiceSpec): boolean {
   return sitesIn(b).some((site) => sites.has(site));
 }
 
-/** `spec` with the password and the ranges that its sites had beside the files, at whichever service. Its own win. */
+/**
+ * `spec` with the password and IP allowlist that its sites had outside the files, on any earlier service. Labels of
+ * `spec` take precedence.
+ */
 export function withKeptProtection(spec: ServiceSpec, earlier: readonly Source[]): ServiceSpec {
   const holders = earlier.filter((one) => sharesSite(one.spec, spec));
   const kept = holders.flatMap((one) => Object.entries(besideFiles(one, isProtection)));
@@ -252,9 +262,10 @@ export function withKeptProtection(spec: ServiceSpec, earlier: readonly Source[]
 }
 
 /**
- * Throws if `spec` loses its last site, and with it a protection that was set beside the files. The site would come back open.
- * @param named the labels that the files or the command line give to it, also empty ones
- * @param claimed the sites of all services. A protection follows a site that one of them takes over
+ * Throws if `spec` loses its last site, and with it a protection that was set outside the files. If the site came back
+ * later, it would be unprotected.
+ * @param named the labels that the files or the command line give to the service, including empty ones
+ * @param claimed the sites of all services. A site that another service takes over keeps its protection
  */
 export function checkProtectionEnds(
   spec: ServiceSpec,
@@ -277,7 +288,10 @@ export function checkProtectionEnds(
   }
 }
 
-/** What the managers make of `earlier` in a rollback: it keeps the password and the ranges of `present`, unless it has its own. */
+/**
+ * The spec that the managers write when rolling back to `earlier`: it keeps the password and IP allowlist of
+ * `present`, unless it has its own.
+ */
 export function keepingProtection(earlier: ServiceSpec, present: ServiceSpec): ServiceSpec {
   const kept = Object.entries(present.Labels ?? {}).filter(([label]) => isProtection(label));
   return kept.length === 0 || sitesIn(earlier).length === 0

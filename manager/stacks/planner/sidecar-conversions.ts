@@ -11,7 +11,7 @@ export interface SidecarConversion<S = Service> {
   readonly owner: ServiceSpec;
 }
 
-/** Those of `services` that `specs` have as sidecars. */
+/** The deployed `services` that `specs` declare as sidecars of other services. */
 export function findSidecarConversions<S extends Pick<Service, "Spec">>(
   services: readonly S[],
   specs: readonly ServiceSpec[],
@@ -25,12 +25,12 @@ export function findSidecarConversions<S extends Pick<Service, "Spec">>(
   );
 }
 
-/** What the plan and the deployment say about it. */
+/** The warning about the conversion, for plans and deployments. */
 export function sidecarConversionWarning({ service, owner }: SidecarConversion): string {
   return `Service ${serviceName(service)} becomes a sidecar in each task of ${owner.Name}, and is removed as a service. Its clients must connect to ${owner.Name}. To keep it as it is, remove its network_mode.`;
 }
 
-/** Why a deployment must not replace it; undefined if it may. */
+/** Why the service must not become a sidecar, which could separate it from its local volumes; undefined if it may. */
 export function whyNotConverted({ service, owner }: SidecarConversion): string | undefined {
   const name = serviceName(service);
   const mounted = new Set(localVolumes(owner));

@@ -21,7 +21,7 @@ export function checkSize(stack: string, { Objects, Services }: StackChanges): v
     ...Spec,
     Data: undefined,
   }));
-  // Each has the limit of a request of its own.
+  // Each spec must stay within the limit that it would have as a separate API request.
   const large = specs.find((spec) => exceededLimit(Buffer.from(JSON.stringify(spec))));
   if (large) throw tooLarge(`${large.Name} has ${TOO_MANY_VALUES}`);
   const all = Buffer.from(JSON.stringify(specs));

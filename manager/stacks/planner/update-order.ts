@@ -1,7 +1,8 @@
 /**
- * In Compose mode, a service with data stops first. One with a site starts first all the same, if its program shows that it can
- * share that data: several running tasks of its image write to each of its volumes. In any doubt it stops first.
- * `withDeployedOrder` decides when the order is written, and the managers' `withSafeOrder` ends it in an update of the service alone.
+ * Infers update orders. In Compose mode, a service with data gets `stop-first`. One with a site gets `start-first`
+ * only if its program evidently shares data: several running tasks of its image write to each of its volumes.
+ * `withDeployedOrder` decides when the order is written, and the managers' `withSafeOrder` ends it in an update of the
+ * service alone.
  */
 import { isDeepStrictEqual } from "node:util";
 import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
@@ -33,7 +34,10 @@ function haveOneImage(a: ServiceSpec, b: ServiceSpec, { recipes }: Stack): boole
   return first === second || (one !== undefined && one === other);
 }
 
-/** The spec once for each of its first two tasks that are meant to run on the node with its volumes. Spread replicas each have a copy of their own. */
+/**
+ * One entry for each task that is meant to run on the node with the service's volumes, two at most. Empty if the
+ * replicas are spread, since each then has its own copy.
+ */
 function tasksTogether(spec: ServiceSpec): readonly ServiceSpec[] {
   const { Mode, Labels } = spec;
   const mayLeave = (Labels?.["skep.volume"] ?? "sticky") !== "sticky";
@@ -89,12 +93,12 @@ function mayOverlap(spec: ServiceSpec, all: readonly ServiceSpec[], facts: Facts
   const before = live.get(nameOf(spec));
   if (!before || !hasSiteAndData(spec) || claimsNode(spec) || databasesIn(spec).length > 0)
     return false;
-  // The service itself is among them, unless it gets another program.
+  // The services that run the same image. That includes `spec` itself, unless its image repository changes.
   const alike = all.filter((other) => {
     const was = live.get(nameOf(other));
     if (!was || repositoryOf(was) !== repositoryOf(other) || areKeptApart(spec, other))
       return false;
-    // A release of only some services gives them another image for a while.
+    // The deployed images count too, because deploying only some services makes their images differ for a while.
     return haveOneImage(spec, other, loaded) || haveOneImage(before, was, loaded);
   });
   if (!areShared(spec, alike.flatMap(tasksTogether))) return false;
@@ -104,15 +108,15 @@ function mayOverlap(spec: ServiceSpec, all: readonly ServiceSpec[], facts: Facts
   const tasksOn = (id: string): readonly ServiceSpec[] =>
     tasks.flatMap((task) => (task.nodeId === id ? task.spec : []));
   if (own.length > 0) return own.every(({ nodeId }) => areShared(spec, tasksOn(nodeId)));
-  // Without tasks to judge by, what an earlier deployment has found stands.
+  // If no task is running, the order that an earlier deployment inferred stays, provided that the mounts are unchanged.
   const { Inferred = [] } = services.find(({ Name }) => Name === spec.Name) ?? {};
   const wasFound = startsFirst(before) && Inferred.includes(ORDER_FIELDS.update);
   return wasFound && isDeepStrictEqual(writesOf(before), writesOf(spec));
 }
 
 /**
- * The `wanted` services with the order of their updates, where the files name no order. A rollback goes on stopping first: it follows
- * the order of the release that it returns to, which knows nothing of the one that it replaces.
+ * The `wanted` services with an inferred update order, where the files set none. The rollback order stays
+ * `stop-first`: it is taken from the spec that a rollback returns to, which cannot know the spec that it will replace.
  */
 export function withUpdateOrders(
   facts: Facts,
@@ -126,7 +130,7 @@ export function withUpdateOrders(
     if (!fields.includes(ORDER_FIELDS.update)) return spec;
     if (fields.includes(ORDER_FIELDS.rollback) && mayOverlap(spec, all, facts))
       return withOrder(spec, "start-first");
-    // An edit begins with the deployed order, whose reason it may have taken away.
+    // An edit starts from the deployed order, and may have removed the reason for `start-first`.
     const before = live.get(nameOf(spec));
     const isOutdated = before && hasSiteAndData(before) && writesOf(spec).length > 0;
     return isOutdated && startsFirst(spec) ? withOrder(spec, "stop-first") : spec;

@@ -166,7 +166,7 @@ describe("how real Caddy reaches a service", function () {
         const handover = make("Handover", { id: "web", https: options });
         const route = routeTo(port, { protocol: HttpsProtocol.GRPC });
         const service = { ...route.service, id: "receiver" };
-        return { ...route, service, giver: { handover, passage: make("Passage") } };
+        return { ...route, service, source: { handover, item: make("Passage") } };
       });
       assert.match((await one.visit("/")).text, /^127\.0\.0\.[234]$/);
     });
