@@ -8,7 +8,7 @@ import { Agent, request as send } from "node:https";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { caddyConfig } from "../manager/sites/caddy/config.ts";
-import { holdFileOf } from "../manager/sites/held-requests.ts";
+import { queueFileOf } from "../manager/sites/queued-requests.ts";
 import type { Host } from "../manager/sites/site-lookup.ts";
 import { CERTIFICATES_DIR } from "../model/sites.ts";
 import { make } from "../proto/codec.ts";
@@ -64,7 +64,7 @@ async function swarmConfig(directory: string, port: number, servicePort: number)
     .replaceAll(/127\.0\.0\.1:2020\b/g, `${LOOPBACK}:${await reservePort()}`)
     .replaceAll(CERTIFICATES_DIR, directory);
   // As for a service that works, with the default order of updates.
-  await writeFile(join(directory, holdFileOf(LOOPBACK)), "");
+  await writeFile(join(directory, queueFileOf(LOOPBACK)), "");
   return JSON.stringify({ ...(JSON.parse(text) as object), admin: { disabled: true } });
 }
 

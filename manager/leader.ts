@@ -56,7 +56,7 @@ import { runVolumes } from "./cluster-volumes/volumes.ts";
 import { askAdvice, openAuthority } from "./sites/acme.ts";
 import { runCertificates } from "./sites/certificates.ts";
 import { nameCaller } from "./sites/name-check.ts";
-import { runVisits } from "./sites/visits/visits.ts";
+import { runSiteChecks } from "./sites/checks/check-loop.ts";
 import type { Web } from "./sites/web.ts";
 import { runProxyUpdates } from "./sites/proxy-updates.ts";
 import { runRenewalAdvice } from "./sites/renewal-advice.ts";
@@ -287,7 +287,7 @@ export class Leader implements StandbyApi {
       proxies: (inner) => runProxyUpdates({ ...modules, nodeId, taskAccess }, inner),
       handovers: (inner) => runHandovers(modules, inner),
       certificates: (inner) => runCertificates({ ...modules, openAuthority, callName }, inner),
-      visits: (inner) => runVisits({ ...modules, nodeId }, inner),
+      visits: (inner) => runSiteChecks({ ...modules, nodeId }, inner),
       renewalAdvice: (inner) => runRenewalAdvice({ ...modules, askAdvice }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),

@@ -1,4 +1,7 @@
-/** The passwords and ranges of sites. A path inherits those that it lacks from the sites above it. Only a user ends one, by name. */
+/**
+ * Keeps sites from silently losing their protection: a password or an IP allowlist. A path inherits each kind that it
+ * lacks from its parent paths. A protection ends only if a user explicitly ends it.
+ */
 import { STACK_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
@@ -17,7 +20,7 @@ import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
 import { removedServices, sitesOf } from "./sites.ts";
 
-/** By the names of their options. */
+/** The kinds of protection, named like their site options. */
 const KINDS = ["password", "allow"] as const;
 type Kind = (typeof KINDS)[number];
 
@@ -35,7 +38,7 @@ export const isProtected = (spec: ServiceSpec | null): boolean =>
 
 export const urlOf = ({ name, path }: Site): string => name + path;
 
-/** The site and all that could be above it, the nearest first. */
+/** The URLs of the site and of all its parent paths, the nearest first. */
 export function urlsAbove({ name, path }: Site): readonly string[] {
   const parts = (name + path).split("/");
   return parts.map((_, less) => parts.slice(0, parts.length - less).join("/"));
@@ -45,7 +48,7 @@ export function claimsOf(services: Iterable<Pick<Service, "spec">>): readonly Cl
   return [...services].flatMap(({ spec }) => sitesOf(spec).map((site) => ({ ...site, spec })));
 }
 
-/** The site itself, or the nearest one above it, that has this protection. `claims` are by {@link urlOf}. */
+/** The site itself, or the nearest parent path, that has this kind of protection. `claims` are keyed by {@link urlOf}. */
 export function protectorOf(site: Site, claims: ByUrl, kind: Kind): Claim | undefined {
   const candidates = urlsAbove(site).flatMap((url) => claims.get(url) ?? []);
   return candidates.find(({ spec }) => has(spec, kind));
@@ -62,7 +65,7 @@ function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): Se
 
 const hasSites = (spec: ServiceSpec | null): boolean => Boolean(spec?.https?.sites.length);
 
-/** Of the changes in which sites were given up, a service and a stack's record each remember this many. */
+/** How many removals of protected sites a service remembers, and how many a stack's record does. */
 export const FORMER_SITES_MAX = 20;
 
 /** `Service.former_sites` once the service has the spec `next`. */
@@ -88,8 +91,8 @@ export function formerSitesAfter(service: Service, next: ServiceSpec): readonly 
 }
 
 /**
- * What a rollback to `earlier` stores. Its sites keep the present protection. If it has none, the protection is noted beside the
- * spec, because its user has not ended it, and will expect it when the site returns.
+ * The fields that a rollback to `earlier` stores. Its sites keep the current protection. If `earlier` has no sites,
+ * the protection is stored beside the spec: the user has not ended it, and will expect it when the site returns.
  */
 export function rollbackTo(
   earlier: ServiceSpec,
@@ -109,12 +112,18 @@ export function endedProtectionAfter(service: Service, spec: ServiceSpec): Https
   return hasSites(spec) ? null : service.endedProtection;
 }
 
-/** What is remembered of a removed service. A deployment that gives it a site again finds its ended protection there. */
+/**
+ * The spec that a stack's record keeps of a removed service. It includes a protection that a rollback ended, so that a
+ * later deployment with a site finds it.
+ */
 export function rememberedSpec({ spec, endedProtection }: Service): ServiceSpec | null {
   return spec && endedProtection ? { ...spec, https: { ...endedProtection, sites: [] } } : spec;
 }
 
-/** The ended protection that a new service without sites takes over from its removed self, whose spec the record then forgets. */
+/**
+ * The `endedProtection` that a recreated service without sites takes from its entry in the stack's record, which is
+ * then dropped.
+ */
 export function endedProtectionOf({ spec }: Service, stack: Stack | undefined): Https | null {
   const isItself = (one: ServiceSpec): boolean =>
     nameOf({ spec: one }) === nameOf({ spec }) && ownerOf(one) === ownerOf(spec);
@@ -124,7 +133,7 @@ export function endedProtectionOf({ spec }: Service, stack: Stack | undefined): 
     : null;
 }
 
-/** The protections of `above`, as options of a command. */
+/** The protections of `spec`, as command-line options. */
 function optionsOf(
   { spec }: Pick<Claim, "spec">,
   flag: string,
@@ -170,7 +179,10 @@ interface Stored {
   readonly stack: { all(): Iterable<Stack> };
 }
 
-/** The sites that former services still serve. Their own protection ends soon, so no path may rely on it. */
+/**
+ * The sites that old services still serve during a handover. They are listed without their protection, which ends
+ * soon, so that no path relies on it.
+ */
 function handedOver({ handover }: Stored): readonly Claim[] {
   return [...handover.all()].flatMap(({ passages, annotations }) =>
     passages.flatMap((one) =>
@@ -181,7 +193,7 @@ function handedOver({ handover }: Stored): readonly Claim[] {
   );
 }
 
-/** The error for a path that was removed together with the protected site above it, and comes back alone. */
+/** The error for a path that was removed together with its protected parent, and comes back without it. */
 function returnsAlone(
   { stack }: Stored,
   paths: readonly Claim[],
@@ -232,7 +244,7 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
   return undefined;
 }
 
-/** A claim of another service, with that service's last version in the store. */
+/** A site that another service has had, with that service's last version in the store. */
 interface FormerClaim extends Site {
   readonly spec: ServiceSpec;
   readonly version: number;
@@ -241,7 +253,10 @@ interface FormerClaim extends Site {
 /** The version of a claim that lasts until the change, and so is later than all others. */
 const UNTIL_NOW = Number.MAX_SAFE_INTEGER;
 
-/** Who has had each URL before `next`, the latest first: the other services of the change, and then those that were removed or gave it up. A team is bound only by its own. */
+/**
+ * The services that had each URL before `next`, the latest first: the other services of the change, and then those
+ * that were removed or gave the URL up. For a team's service, only that team's services count.
+ */
 function formerClaims(
   { service, stack }: Stored,
   next: Service,
@@ -290,8 +305,8 @@ function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): Sw
 }
 
 /**
- * Refuses a new site of `next` without the protection that it had at another service: one that gives it up in the same change or
- * did so earlier, or one that was removed, as before a folder was renamed.
+ * Refuses a new site of `next` that lacks the protection which it had at another service. That service may give the
+ * site up in the same change, have done so earlier, or have been removed, as when a project's folder was renamed.
  */
 function returnsElsewhere(
   stored: Stored,
@@ -299,7 +314,7 @@ function returnsElsewhere(
   changes: Changes,
   plannedStack: string | undefined,
 ): SwarmError | undefined {
-  // 1. The sites that are new to it. One that stays with another service is refused elsewhere.
+  // 1. Find the sites that are new to `next`. A site that another service keeps is refused elsewhere.
   const urlsOf = (services: Iterable<Pick<Service, "spec">>): readonly string[] =>
     claimsOf(services).map(urlOf);
   const untouchedAt = ({ name }: Site): readonly Service[] =>
@@ -310,24 +325,24 @@ function returnsElsewhere(
     (site) => site.port !== 0 && ![...had, ...urlsOf(untouchedAt(site))].includes(urlOf(site)),
   );
   if (added.length === 0) return undefined;
-  // 2. Who had each URL last.
+  // 2. Find the service that last had each URL.
   const claims = formerClaims(stored, next, changes);
   const written = [...changes.values()].flatMap((one) => one ?? []);
   const previous = urlsOf([{ spec: previousSpec }]);
   for (const site of added) {
-    // Only one service has a URL at a time. So if this one had it until its last update, it has been checked against the earlier ones.
+    // Only one service has a URL at a time. If `next` had it until its last update, earlier holders have already been checked.
     const checkedUntil = previous.includes(urlOf(site)) ? (specVersion?.index ?? 0) : 0;
-    // 3. A path also had the protection of the sites above it. Those that are still served pass on their present one.
-    // One that `next` itself gives up does not count, because an edit of a service may end its own protection.
+    // 3. A path also had the protection of its parent paths. Parents that are still served pass on their current protection.
+    // A parent that `next` itself gives up does not count, because an edit of a service may end its own protection.
     const after = groupBy(claimsOf([...written, ...untouchedAt(site)]), urlOf);
     const isGone = (url: string): boolean => !after.has(url) && !had.includes(url);
     for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || isGone(one))) {
       const [last] = claims.get(url) ?? [];
       if (!last || (url === urlOf(site) && last.version < checkedUntil)) continue;
-      // A plan gives a returning or replaced service its own protection, unless its user has ended that.
+      // The planner already gives a returning or recreated service its earlier protection, unless the user has ended it.
       if (labelOf(last.spec, STACK_LABEL) === plannedStack && nameOf(last) === nameOf(next))
         continue;
-      // 4. Any protection of its own will do, but an inherited one only if it is the same.
+      // 4. Any protection of the service's own is accepted. An inherited one is accepted only if it equals the earlier one.
       const isKept = (kind: Kind): boolean =>
         has(next.spec, kind) ||
         valueOf(protectorOf(site, after, kind)?.spec ?? null, kind) === valueOf(last.spec, kind);
@@ -369,7 +384,8 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
     const reached = next.filter((site) => site.port !== 0 && !before.has(urlOf(site)));
     return left.flatMap((was) => reached.map((site) => [was, site] as const));
   });
-  // 3. What the old site has inherited, the new one must have or inherit. Its own protection is for its user to end.
+  // 3. The new site must have or inherit each kind that the old site inherited. Ending a site's own protection is up
+  // to its user.
   for (const [was, site] of [...staying, ...moving])
     for (const kind of KINDS) {
       const above = protectorOf(was, before, kind);
@@ -382,7 +398,7 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
 }
 
 /**
- * The error for a change that would take a protection from a site without its user having named it; undefined if it takes none.
+ * The error for a change that would remove a site's protection without the user explicitly ending it; undefined otherwise.
  * @param plannedStack the stack whose planner has made the change
  */
 export function lostProtection(

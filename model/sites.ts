@@ -13,7 +13,7 @@ import type {
 import { nameOf, ownerOf } from "./owner.ts";
 import { allOf } from "./workload.ts";
 
-/** In the proxy's tasks: a file for each name, with its chain and key. */
+/** The directory in the proxy's tasks that has one file for each name, with its chain and key, and the marker files. */
 export const CERTIFICATES_DIR = "/run/skep-certificates";
 
 /** For how long a proxy may still send requests to a task that its node has taken out of the rotation. */
@@ -22,12 +22,15 @@ export const PROXY_LAG_MS = 1_000;
 /** The logger under which Caddy writes requests. */
 export const ACCESS_LOGGER = "http.log.access";
 
-/** That for the sites of one service. */
+/** The logger for the requests to one service's sites. */
 export function loggerOf(serviceId: string): string {
   return `${ACCESS_LOGGER}.${serviceId}`;
 }
 
-/** The name of the file with a certificate. A `*` would be a pattern to shells and to Caddy, and no name has a `_`. */
+/**
+ * The file name for a host's certificate. `*` would be a pattern to shells and to Caddy, so it becomes `_`, which no
+ * host name has.
+ */
 export function certificateFileOf(name: string): string {
   return name.replace("*", "_");
 }
@@ -52,7 +55,7 @@ export function siteSecretNames(spec: ServiceSpec | null): readonly string[] {
   return [password, mountedCertificate(spec) ? "" : certificate].filter(Boolean);
 }
 
-/** Their ids, once control has looked them up. */
+/** The IDs of a site's password and certificate secrets, which the control API fills in when it stores the spec. */
 export function siteSecretIds(https: Https | null | undefined): readonly string[] {
   return https ? [https.passwordId, https.certificateId].filter(Boolean) : [];
 }
@@ -73,7 +76,7 @@ export interface RemovedService {
   readonly version: number;
 }
 
-/** Those of all stacks, the latest first. */
+/** The removed services of all stacks, the latest first. */
 export function removedServices(stacks: Iterable<Stack>): readonly RemovedService[] {
   const all = [...stacks].flatMap(({ removed, removedVersions }) =>
     removed.map((spec) => ({ spec, version: removedVersions[nameOf({ spec })] ?? 0 })),
@@ -92,8 +95,9 @@ export function overlapping(
 }
 
 /**
- * A site that the service does not have yet, at a name that another owner's service has. The store refuses that, also in a
- * rollback. Sites that it has do not count, so that an admin can give the services of a name to a team one after the other.
+ * A new site of the service at a host name that another owner's service uses; the store refuses that, also in a
+ * rollback. Sites that the service already has do not count, so that an admin can move a host's services to a team one
+ * at a time.
  */
 export function foreignSite(
   { id, spec }: Pick<Service, "id" | "spec">,

@@ -22,7 +22,7 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
     "sites/site-lookup.ts",
     "sites/own-certificate.ts",
     "sites/serving.ts",
-    "sites/visits/visit-record.ts",
+    "sites/checks/check-record.ts",
     "sites/passwords.ts",
     "sites/renewal.ts",
     "sites/authority.ts",

@@ -11,7 +11,7 @@ export const PASSWORD_LABEL = "skep.https.password";
 export const ALLOW_LABEL = "skep.https.allow";
 export const LOG_LABEL = "skep.https.log";
 
-/** In a service's log, the container of the lines about requests. No sidecar can have this name. */
+/** The container name under which request lines appear in a service's log. No sidecar can have this name. */
 export const REQUESTS_CONTAINER = "@proxy";
 
 export interface Site {
@@ -20,7 +20,7 @@ export interface Site {
   readonly port: number;
 }
 
-/** Neither has a character that means something in the proxy's configuration, a file name or a URL. */
+/** Valid host names and paths. They exclude all characters that are special in Caddy's configuration, a file name or a URL. */
 const NAME = /^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.)+[a-z](?:[a-z\d-]{0,61}[a-z\d])?$/;
 const PATH = /^(?:\/(?!\.\.?(?:\/|$))[a-z\d._~-]+)*$/;
 
@@ -32,7 +32,7 @@ export function isSiteName(name: string): boolean {
   return name.length <= NAME_CHARS_MAX && NAME.test(name) && URL.canParse(`https://${name}`);
 }
 
-/** Whether it stands for all names that have one label in place of its `*`. */
+/** Whether `name` is a wildcard such as `*.example.com`, which covers all names with one DNS label in place of the `*`. */
 export function isWildcardName(name: string): boolean {
   return name.startsWith("*.");
 }

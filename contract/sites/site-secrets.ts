@@ -1,9 +1,12 @@
-/** The secrets that labels of a service name for its sites. Unlike those of its containers, they have no reference with an id. */
+/**
+ * The secrets that a service's labels name for its sites: passwords and certificates. Unlike container secrets, they
+ * are referred to only by name.
+ */
 import { containersIn } from "../api/extra-containers.ts";
 import type { ServiceSpec } from "../api/service-types.ts";
 import { CERTIFICATE_LABEL, PASSWORD_LABEL } from "./site-option.ts";
 
-/** Each such label with the name of its secret. A certificate that a container mounts is not among them. */
+/** Each label that names a site secret, with that name. A certificate that a container also mounts is left out. */
 export function siteSecrets(
   spec: ServiceSpec,
 ): readonly (readonly [label: string, name: string])[] {
@@ -19,7 +22,7 @@ export function siteSecrets(
   });
 }
 
-/** `spec` with other names for those secrets. Where `rename` gives none, the name stays. */
+/** `spec` with its site secrets renamed. A name for which `rename` returns undefined stays. */
 export function withSiteSecrets(
   spec: ServiceSpec,
   rename: (name: string) => string | undefined,

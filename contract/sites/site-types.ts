@@ -7,13 +7,16 @@ export interface ProxySettings {
   readonly ACMEDirectory?: string;
   /** The CAs of that server's HTTPS certificate, in PEM. By default, those of the leader's machine. */
   readonly ACMERoots?: string;
-  /** The leader does not call a name before it asks for a certificate. */
+  /** Order certificates without first checking that the name leads to the proxy. */
   readonly SkipDNSCheck?: boolean;
   /** The published port for HTTP, at first 80. A request without it, or with 0, keeps the present one. @minimum 0 */
   readonly HTTPPort?: number;
   /** The same for HTTPS, at first 443. @minimum 0 */
   readonly HTTPSPort?: number;
-  /** The addresses or ranges of the proxies in front, whose word on a client's address and scheme counts. A request without this field or the next keeps its value. */
+  /**
+   * The addresses or ranges of CDNs and load balancers in front, whose forwarded client address and scheme are
+   * trusted. A request that omits this field or `ProxyProtocol` keeps its value.
+   */
   readonly TrustedProxies?: readonly string[];
   /** Trusted proxies may begin a connection with the PROXY protocol. */
   readonly ProxyProtocol?: boolean;
@@ -28,7 +31,7 @@ export interface AccountBinding {
 }
 
 export interface ProxyRequest extends ProxySettings {
-  /** Without it, the present one stays as long as `ACMEDirectory` does. */
+  /** If omitted, the current binding stays unless `ACMEDirectory` changes. */
   readonly ACMEBinding?: AccountBinding;
   readonly Image: string;
   readonly Constraints?: readonly string[];
@@ -40,7 +43,7 @@ export interface Proxy extends ProxySettings {
   /** The swarm's own CA for sites, in PEM. */
   readonly CACertificate?: string;
   readonly ACMEBindingID?: string;
-  /** The version of Caddy that a proxy runs, if that is too old to hold requests with a body. */
+  /** The version of Caddy that a proxy runs, if it is too old to queue requests with a body while a service restarts. */
   readonly OutdatedCaddy?: string;
   /** Empty for a team's members. */
   readonly PortClashes?: readonly PortClash[];
@@ -48,7 +51,7 @@ export interface Proxy extends ProxySettings {
   readonly ClosedPorts?: readonly PortClash[];
 }
 
-/** A node on which the proxy does not get the clients of a port, or takes those of another program. */
+/** A node on which a port of the proxy is unreachable, or is also used by another program. */
 export interface PortClash {
   readonly NodeID: string;
   readonly Text: string;
@@ -58,7 +61,7 @@ export interface PortClash {
 export interface MaintenanceRequest {
   /** A site such as `shop.example.com/api`, or a service for all of its sites. */
   readonly Target: string;
-  /** Without it, the maintenance ends. */
+  /** True starts the maintenance. False or omitted ends it. */
   readonly On?: boolean;
 }
 
@@ -75,7 +78,7 @@ export interface RenewalRequest {
 
 export interface RenewalsBegun {
   readonly Names: readonly string[];
-  /** For each name that was left out of all, a sentence that says why. */
+  /** If the request named no sites: one sentence for each name that was skipped, with the reason. */
   readonly Skipped: readonly string[];
 }
 
@@ -85,16 +88,16 @@ export interface Renewal {
   /** `done`: the proxies serve the new certificate. After `failed`, the swarm keeps trying. */
   readonly State: "pending" | "failed" | "done";
   readonly Error?: string;
-  /** Of the newest certificate. */
+  /** When the newest certificate expires. */
   readonly ExpiresAt?: string;
 }
 
 export interface SiteProblem {
-  /** As in findings. */
+  /** The same code as in the findings of `swarm doctor`. */
   readonly Code: string;
   readonly Text: string;
   readonly Next: string;
-  /** Present if all that is wrong is that these addresses of the name do not answer, while others do. */
+  /** The addresses of the name that do not answer. Present only if others do, and nothing else is wrong. */
   readonly SilentAddresses?: readonly string[];
 }
 
@@ -112,7 +115,10 @@ export interface Site {
   readonly Port?: number;
   /** `ready`: visitors get an answer. `warning`: it is served, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate, for the proxies to load it, or for the leader's first test request. `maintenance`: visitors get the maintenance page. */
   readonly State: "ready" | "warning" | "failing" | "down" | "pending" | "maintenance";
-  /** While it is pending or down, or the service that had it before still serves it. Also from the end of an update until its test request. */
+  /**
+   * What the site waits for. Present while it is pending or down, during a handover from another service, and between
+   * the end of an update and the next test request.
+   */
   readonly WaitsFor?: "a ready task" | "its certificate" | "the proxies" | "a test request";
   /** Present if a user has stopped its service, or scaled it to 0. It then waits for no task. */
   readonly Stopped?: SiteStop;
@@ -129,12 +135,12 @@ export interface Site {
 export interface SitePassword {
   /** The name of the secret with the users. */
   readonly Secret: string;
-  /** The site above that has it, unless it is the site's own. */
+  /** The site with a parent path from which the password is inherited; absent if it is the site's own. */
   readonly InheritedFrom?: string;
 }
 
 export interface SiteRanges {
   readonly Ranges: readonly string[];
-  /** The site above that has them, unless they are the site's own. */
+  /** The site with a parent path from which the ranges are inherited; absent if they are the site's own. */
   readonly InheritedFrom?: string;
 }

@@ -25,7 +25,7 @@ interface Problem {
   readonly subproblems?: unknown;
 }
 
-/** The problem with its subproblems, in one line. Empty if it says nothing. */
+/** The ACME problem and its subproblems as one line; empty if they have no text. */
 function problemText(problem: Problem | undefined): string {
   const parts: readonly (Problem | undefined)[] = [
     problem,
@@ -51,7 +51,8 @@ async function loadLibrary({ acmeRoots }: ProxySpec): Promise<Library> {
     httpsAgent: new Agent(trust),
     validateStatus: null,
   });
-  // The library's own retries would repeat a new order, and wait for hours where no other leader knows of it.
+  // Remove the library's retries: they could create an order twice, and wait for hours without storing that for the
+  // next leader.
   interceptors.request.clear();
   interceptors.response.clear();
   interceptors.response.use((response) => {
@@ -65,7 +66,7 @@ async function loadLibrary({ acmeRoots }: ProxySpec): Promise<Library> {
   return acme;
 }
 
-/** Where the server gives its advice; undefined if it gives none. */
+/** The URL of the server's renewal information (ARI); undefined if it offers none. */
 async function adviceUrl(
   { axios }: Library,
   { acmeDirectory }: ProxySpec,
@@ -118,7 +119,8 @@ export const openAuthority: OpenAuthority = async ({ spec, accountKey }, signal)
     if (!replaces) return client.createOrder(plain);
     const replacing = { ...plain, replaces };
     return client.createOrder(replacing).catch((error: unknown) => {
-      // Servers refuse a certificate of another account, or one that has a successor, with all kinds of errors, also with 500.
+      // Servers refuse `replaces` for a certificate of another account, or one that is already replaced, with all
+      // kinds of errors, even 500. Then order without it.
       const isRefused =
         error instanceof Refusal || (error instanceof BusyAuthority && error.retryAfter === "");
       if (!isRefused || signal.aborted) throw error;

@@ -1,9 +1,9 @@
-/** What Skep asks of a certificate authority, and how that can fail. `acme.ts` does it. */
+/** The interface to a certificate authority, and its errors. `acme.ts` implements it. */
 import type { ProxySpec } from "../../proto/generated.ts";
 import type { EnabledProxy } from "./site-lookup.ts";
 
 export type OrderState =
-  /** With the `error` of a check that has failed, and which the server may repeat. */
+  /** `error` is set if a validation has failed and the server may repeat it. */
   | { readonly kind: "waiting"; readonly error?: string }
   | { readonly kind: "issued"; readonly chain: string }
   /** The order will never give a certificate. */
@@ -31,7 +31,7 @@ export interface RenewalWindow {
 export interface Advice {
   /** Undefined if the authority offers none. */
   readonly window: RenewalWindow | undefined;
-  /** The server's header, or empty. */
+  /** The server's `Retry-After` header, or empty. */
   readonly retryAfter: string;
   /** The URL of a page with the reason for the window, such as a coming revocation. */
   readonly explanation?: string;

@@ -28,11 +28,14 @@ import { serves } from "../../model/task-state.ts";
 
 const AT_ONCE_MAX = 4;
 
-/** How often a name is called while all is well, and while it is not. */
+/** How often the leader checks that a name leads to a proxy: `CHECK_MS` normally, and `RECHECK_MS` while it does not. */
 const CHECK_MS = 10 * 60_000;
 const RECHECK_MS = 15_000;
 
-/** An order that takes longer counts as a failed attempt, and is continued by the next. */
+/**
+ * An order is polled at most `POLLS_MAX` times. One that takes longer counts as a failed attempt, and the next attempt
+ * continues it.
+ */
 const POLL_MS = 1_000;
 const POLLS_MAX = 120;
 /** Some servers keep a challenge pending however often its check fails. The attempt ends after so many reports of that. */
@@ -50,13 +53,13 @@ function recordOf({ siteCertificate }: StoreView, id: string): SiteCertificate {
 }
 
 class Certificates implements Controller {
-  /** A change of the sites arrives as one of the proxy's status, which is when the proxies can answer for them. */
+  /** Services are not watched: a new site changes the proxy's status, and only then can the proxies answer its challenge. */
   readonly kinds = ["proxy", "siteCertificate"] as const;
   readonly #modules: CertificateModules;
   readonly #scope: Scope;
   readonly isolation: Isolation;
   readonly #busy = new Set<string>();
-  /** When each name was last called, by the monotonic clock. */
+  /** When each name was last checked, by the monotonic clock. */
   readonly #calledAt = new Map<string, number>();
   #proxyCount = 0;
   #wake: () => void = () => {};
@@ -75,14 +78,14 @@ class Certificates implements Controller {
     const { store, clock } = this.#modules;
     const proxy = proxyOf(store.view);
     if (!proxy) return undefined;
-    // A name may have led to a proxy that is gone, as after a drain.
+    // If a proxy has gone, as after a drain, check all names again: one may have led to that node.
     const running = [...store.view.task.by("service", proxy.serviceId)].filter((task) =>
       serves(task, (id) => store.view.node.get(id)),
     );
     if (running.length < this.#proxyCount) this.#calledAt.clear();
     this.#proxyCount = running.length;
     let waitMs = CHECK_MS;
-    // The name that has waited longest goes first. Otherwise a few that do not answer would take every turn.
+    // The name that has waited longest goes first. Otherwise a few unresponsive names would starve the rest.
     const turnOf = ({ name }: Host): number => this.#calledAt.get(name) ?? -1;
     for (const host of hostsOf(store.view, proxy).toSorted((a, b) => turnOf(a) - turnOf(b))) {
       if (!proxy.status?.served[host.name] || this.#busy.has(host.name)) continue;
@@ -102,7 +105,7 @@ class Certificates implements Controller {
     const orderInMs = isOwn ? Infinity : dueAt(record, proxy, clock.now()) - clock.now();
     if (proxy.spec.skipsDnsCheck) return record.reach ? 0 : orderInMs;
     const sinceMs = clock.monotonic() - (this.#calledAt.get(name) ?? -Infinity);
-    // An order that the last call has held back waits for the next.
+    // While the last name check shows a problem, the order waits for the next check.
     return record.reach ? RECHECK_MS - sinceMs : Math.min(orderInMs, CHECK_MS - sinceMs);
   }
 
@@ -115,7 +118,7 @@ class Certificates implements Controller {
       } catch (error) {
         signal.throwIfAborted();
         this.isolation.setAside(host.name, error);
-        // It is due again, whatever has failed.
+        // Make the name due again, whichever step has failed.
         this.#calledAt.delete(host.name);
       }
       this.#busy.delete(host.name);
@@ -146,14 +149,14 @@ class Certificates implements Controller {
     }
   }
 
-  /** Notes where the name leads. Returns whether the authority may be asked. */
+  /** Checks whether the name leads to a proxy, and stores the result. Returns whether a certificate may be ordered. */
   async #call({ name, isOwn }: Host, proxy: EnabledProxy, signal: AbortSignal): Promise<boolean> {
     const { store, clock, random, callName } = this.#modules;
     const token = newId(random);
     const expected = `${token}.${thumbprintOf(proxy.accountKey)}`;
     const isOrdered = !isOwn && proxy.spec.acmeDirectory !== "";
     const { http } = portsOf(proxy.spec);
-    // An authority knows no other port than the usual one.
+    // An authority validates only on port 80, whichever port the proxy publishes.
     const port = isOrdered ? HTTP_PORT : http;
     const answers = proxy.spec.skipsDnsCheck
       ? undefined
@@ -195,12 +198,13 @@ class Certificates implements Controller {
     const { id: name, order: open, renewalsAsked: renewal } = record;
     const { acmeDirectory: directory } = proxy.spec;
     const authority = await openAuthority(proxy, signal);
-    // Whoever asks for a renewal may distrust every key from before.
+    // An open order is not continued after a user has requested a renewal, since its key may be compromised.
     const isOpen = open?.directory === directory && open.url !== "" && open.renewal === renewal;
     const key = isOpen ? open.key : (await createCsr()).key;
     const note = (url: string): Promise<void> =>
       this.#write(name, (old) => ({ ...old, order: { directory, key, url, renewal } }), signal);
-    // A leader that cannot write, as without a quorum or on a full disk, fails here and does not ask.
+    // Write before ordering, so that a leader that cannot store the result (no quorum, full disk) never contacts the
+    // authority.
     if (!isOpen) await note("");
     const replaced = record.issuer === directory ? record.chain : "";
     const url = isOpen ? open.url : await authority.order(name, replaced);
@@ -242,7 +246,10 @@ class Certificates implements Controller {
     }, signal);
   }
 
-  /** A record outlasts its site, so that removing and deploying a stack orders nothing and keeps its back-off. */
+  /**
+   * Removes the records of unused names once they have expired. Until then they stay, so that redeploying a stack
+   * orders nothing and keeps the back-off.
+   */
   async #forgetUnused(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
     const isUnused = (name: string): boolean =>

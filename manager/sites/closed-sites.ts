@@ -1,26 +1,30 @@
 /**
- * Which sites show a page instead of calling their service. That must not reload Caddy, so each proxy has a file for such a site.
+ * The closed sites, which show a page instead of calling their service: in maintenance, stopped or scaled to 0.
+ * Closing a site must not reload Caddy, so each proxy has a marker file for each closed site.
  */
 import { createHash } from "node:crypto";
 import { isStoppedOrAtZero } from "../../model/scale.ts";
 import type { Site } from "../../proto/generated.ts";
 import type { Host, Route } from "./site-lookup.ts";
 
-/** A name with its path is too long for a file. */
+/** A short digest of the site, since a host name with its path can be too long for a file name. */
 export function keyOf({ name, path }: Site): string {
   return createHash("sha256").update(`${name}${path}`).digest("hex").slice(0, 32);
 }
 
 export const closedFileOf = (site: Site): string => `closed@${keyOf(site)}`;
 
-/** Beside the other file, it chooses the page. */
+/** If this file exists beside the `closed@` file, Caddy shows the maintenance page instead of the page for a stopped service. */
 export const maintenanceFileOf = (site: Site): string => `maintenance@${keyOf(site)}`;
 
 export function isClosed({ maintenance, source, service }: Route): boolean {
   return Boolean(maintenance) || (!source && isStoppedOrAtZero(service));
 }
 
-/** Files are written in this order, and removed by the alphabet, so maintenance never shows the other page. */
+/**
+ * Files are written in this order and removed in alphabetical order, so a site in maintenance never briefly shows the
+ * page for a stopped service.
+ */
 function filesOf(route: Route): readonly string[] {
   if (route.maintenance) return [maintenanceFileOf(route), closedFileOf(route)];
   return isClosed(route) ? [closedFileOf(route)] : [];

@@ -5,10 +5,10 @@ import type { StoreView } from "../store/tables.ts";
 import { certificateSecretId, ownCertificate, type Keyed } from "./own-certificate.ts";
 import { digestOf, NAMES_MAX, type Host } from "./site-lookup.ts";
 
-/** A name without routes. It is not visited, and its certificate is not renewed. */
+/** A host name without routes. It gets no site checks, and its certificate is not renewed. */
 export type DownHost = Omit<Host, "routes" | "isOwn">;
 
-/** For each name that no service has now, also not by a wildcard, the spec that had it last. */
+/** The last spec that had each host name which no service serves now, even through a wildcard. */
 function lastSpecs(view: StoreView, hosts: readonly Host[]): ReadonlyMap<string, ServiceSpec> {
   const served = new Set(hosts.map(({ name }) => name));
   const specs = new Map<string, ServiceSpec>();
@@ -28,8 +28,8 @@ function certificateOf(view: StoreView, name: string, spec: ServiceSpec): Keyed 
 }
 
 /**
- * Sorted. No client can write the specs of removed services, so their names were checked like those in `hosts`, and are safe in
- * Caddy's configuration and as the names of files.
+ * The hosts of removed services, sorted by name. Clients cannot write the specs of removed services, so these names
+ * were validated like those in `hosts`, and are safe in Caddy's configuration and as file names.
  */
 export function downHostsOf(
   view: StoreView,

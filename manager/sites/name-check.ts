@@ -1,4 +1,4 @@
-/** Calls a name as the certificate authority will. Its limits allow only a few failed challenges. */
+/** Checks a name the way the certificate authority will, before ordering: its rate limits allow only a few failed challenges. */
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { HTTP_PORT } from "../../model/proxy-ports.ts";
@@ -14,7 +14,7 @@ export interface Answer {
   readonly result: "expected" | "other" | "none";
 }
 
-/** No answers means that the name does not resolve. */
+/** Requests `path` from each address of `name`. An empty result means that the name does not resolve. */
 export type CallName = (
   name: string,
   path: string,
@@ -26,8 +26,8 @@ export type CallName = (
 const isIpv4 = (address: string): boolean => !address.includes(":");
 
 /**
- * Follows redirects as Let's Encrypt does, since a CDN may send the challenge to HTTPS. Only those that keep the path and lead to a
- * site are followed: no other could end at a proxy's answer.
+ * Follows redirects as Let's Encrypt does, since a CDN may redirect the challenge to HTTPS. Only redirects that keep
+ * the path and lead to one of the swarm's sites are followed, since no other could reach a proxy's answer.
  */
 export function nameCaller(web: Web, clock: Clock, isSite: (name: string) => boolean): CallName {
   return async (name, path, expected, signal, port = HTTP_PORT) => {
@@ -50,7 +50,7 @@ export function nameCaller(web: Web, clock: Clock, isSite: (name: string) => boo
     }
     async function answerOf(address: string): Promise<Answer> {
       const result = await ask(address);
-      // One lost call is no finding.
+      // Retry once, so that one lost request is not reported as a problem.
       return { address, result: result === "expected" ? result : await ask(address) };
     }
     const addresses = (await web.resolve(name, signal)) ?? [];
@@ -65,8 +65,9 @@ function addressesWith(answers: readonly Answer[], result: Answer["result"]): re
 }
 
 /**
- * Whether the authority would probably fail. Let's Encrypt falls back from IPv6, but tries only one IPv4 address. A renewal has
- * weeks of attempts, and must not wait for a node that is down. A first order would use up the few that are allowed in an hour.
+ * Whether an order would probably fail. Let's Encrypt falls back from IPv6, but tries only one IPv4 address. A silent
+ * IPv4 address therefore blocks a first order, which would use up the hourly limit of failures. It does not block a
+ * renewal, which has weeks of attempts.
  */
 export function blocksOrder(answers: readonly Answer[], isFirst: boolean): boolean {
   const results = answers.map(({ result }) => result);
@@ -74,11 +75,14 @@ export function blocksOrder(answers: readonly Answer[], isFirst: boolean): boole
   return isFirst && addressesWith(answers, "none").some(isIpv4);
 }
 
-/** How a name was called, and what is known of the way from its addresses to the proxies. */
+/** The port on which a name was checked, and what is known about the path from its addresses to the proxies. */
 export interface Way {
   readonly port: number;
   readonly nodeAddresses: ReadonlySet<string>;
-  /** `certain` if the site leaves TLS to it, `likely` if the swarm has trusted proxies. */
+  /**
+   * Whether a CDN or load balancer is in front: `certain` if the site leaves TLS to one, `likely` if the swarm has
+   * trusted proxies.
+   */
   readonly front?: "certain" | "likely" | undefined;
   /** The proxy's HTTP port, if another server has to forward the authority's challenges to it. */
   readonly forwardedTo?: number | undefined;
@@ -99,12 +103,12 @@ export function reachProblem(
     return make("SiteProblem", { code: "site-dns-wrong", text: `${name} has no address in DNS` });
   const others = addressesWith(answers, "other");
   const isReached = answers.some(({ result }) => result === "expected");
-  // The leader may have no IPv6 itself.
+  // A silent IPv6 address is ignored if another address answers, because the leader itself may lack IPv6.
   const silent = addressesWith(answers, "none").filter((one) => !isReached || isIpv4(one));
   const isForeign = others.length > 0;
   const failing = isForeign ? others : silent;
   if (failing.length === 0) return null;
-  // On a node, the proxy itself may give a wrong answer, as while it starts. DNS is right in either case.
+  // If the addresses belong to nodes, DNS is right, and the proxy itself may answer wrongly, as while it starts.
   const isOwn = failing.every((address) => nodeAddresses.has(address));
   const wrong = isOwn
     ? `port ${port} of the swarm's own node does not give the proxy's answer`
@@ -130,7 +134,7 @@ export function reachProblem(
     : problem("site-dns-wrong", ". No node of the swarm has that address");
 }
 
-/** The problem of a name that has no certificate yet, and gets none because of it. */
+/** Adds to a problem with silent addresses that it delays the name's first certificate. */
 export function holdingFirstOrder(problem: SiteProblem | null): SiteProblem | null {
   if (!problem?.silentAddresses.length) return problem;
   const text = `${problem.text}. Its first certificate waits, because the authority may try only that address. If it stays down, remove it from DNS, or order anyway: swarm proxy enable --skip-dns-check`;

@@ -13,12 +13,15 @@ export interface Keyed {
   readonly expiresAtMs: number;
 }
 
-/** Every proxy gets a copy for each name. */
+/** The size limit of the secret. Every proxy gets a copy of it for each name. */
 const BYTES_MAX = 32 << 10;
 
 const KEY_BLOCK = /-----BEGIN (?:RSA |EC )?PRIVATE KEY-----[^-]+-----END [A-Z ]+-----/;
 
-/** Secrets never change, so the certificate for some sites is parsed once. */
+/**
+ * Caches the parsed certificate for each service's site options. Secrets are immutable, so it is valid while the ID is
+ * the same.
+ */
 const parsed = new WeakMap<Https, { readonly id: string; readonly keyed: Keyed }>();
 
 function parse(view: StoreView, spec: ServiceSpec, id: string): Keyed {
@@ -47,7 +50,10 @@ export function certificateSecretId(spec: ServiceSpec): string {
   return mountedCertificate(spec)?.secretId ?? spec.https.certificateId;
 }
 
-/** Undefined if the service names none. Throws `invalid` unless it is valid for all of the service's sites. */
+/**
+ * The user's certificate for the service; undefined if it names none. Throws `invalid` unless the certificate covers
+ * all of the service's sites.
+ */
 export function ownCertificate(view: StoreView, spec: ServiceSpec | null): Keyed | undefined {
   const { https } = spec ?? {};
   if (!spec || !https?.certificate) return undefined;

@@ -9,22 +9,31 @@ import type { Secret } from "../../proto/generated.ts";
 const USERS_MAX = 100;
 const BYTES_MAX = 64 << 10;
 
-/** bcrypt ignores the rest. */
+/** bcrypt ignores all further bytes. */
 const PASSWORD_BYTES_MAX = 72;
 
-/** Each wrong guess costs the proxy, which all teams share, a quarter of a second at this cost. */
+/**
+ * The highest accepted bcrypt cost. At this cost, each wrong guess takes a quarter of a second on the proxy that all
+ * teams share.
+ */
 const COST_MAX = 12;
 const COST_MIN = 4;
 
-/** The default of htpasswd, about 3 ms here. These hashes are only in memory, beside the sites' private keys. */
+/**
+ * The bcrypt cost for plain-text passwords: htpasswd's default, about 3 ms. That is enough, since these hashes exist
+ * only in memory, beside the sites' private keys.
+ */
 const OWN_COST = "05";
 const SALT_BYTES = 16;
 
-/** Caddy would expand braces, and a backslash escapes them. */
+/** Valid user names. Braces and backslashes are excluded, because Caddy would expand them as placeholders or escapes. */
 const NAME = /^[^\p{Cc}{}\\]{1,100}$/u;
 const BCRYPT = /^\$2[aby]\$(\d\d)\$[./A-Za-z\d]{53}$/;
 
-/** Other hashes, damaged ones, and those with the doubled `$` of Compose files. Taken for a password, they would lock their user out. */
+/**
+ * Matches hashes other than bcrypt, damaged ones, and those with the doubled `$` of Compose files. Treating one as a
+ * plain password would lock its user out.
+ */
 const OTHER_HASH = /^(?:\$\$?(?:\d[a-z]?|apr1|g?y|argon2\w*|sha1|scrypt)\$|\{S?SHA\d*\})/;
 
 export interface User {
@@ -69,7 +78,10 @@ export function usersIn({ spec }: Secret): readonly User[] {
   return [...users.values()];
 }
 
-/** The salt is derived, because a leader that wrote another hash would make every proxy reload. */
+/**
+ * Hashes a plain password. The salt is derived from the secret's ID, because a new leader with a different hash would
+ * make every proxy reload.
+ */
 function accountOf({ id }: Secret, { name, password }: User): Account {
   if (BCRYPT.test(password)) return { name, hash: password };
   const salt = encodeBase64(createHmac("sha256", id).update(name).digest(), SALT_BYTES);
@@ -96,14 +108,14 @@ export function userCountOf(secret: Secret): number {
 
 const hashed = new WeakMap<Secret, readonly Account[]>();
 
-/** None if the secret cannot be read. */
+/** The users with their password hashes; empty if the secret cannot be read. */
 export function accountsIn(secret: Secret): readonly Account[] {
   const accounts = hashed.get(secret) ?? usersOrNone(secret).map((user) => accountOf(secret, user));
   hashed.set(secret, accounts);
   return accounts;
 }
 
-/** Does the work of {@link accountsIn} beforehand, with a turn of the event loop after each hash. */
+/** Fills the cache of {@link accountsIn}, and yields to the event loop after each hash. */
 export async function hashAhead(
   secrets: readonly Secret[],
   clock: Pick<Clock, "turn">,

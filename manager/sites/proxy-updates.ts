@@ -19,7 +19,7 @@ import { caddyConfig } from "./caddy/config.ts";
 import { outdatedCaddy, VERSION_SCRIPT } from "./caddy/version.ts";
 import { closedFilesOf } from "./closed-sites.ts";
 import { downHostsOf, type DownHost } from "./down-sites.ts";
-import { holdFilesOf } from "./held-requests.ts";
+import { queueFilesOf } from "./queued-requests.ts";
 import { hashAhead } from "./passwords.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 import { TEMPORARY_FILE, temporaryCertificate } from "./temporary-certificate.ts";
@@ -33,13 +33,14 @@ const RETRY_MAX_MS = 30_000;
 /** A new task needs a moment until Caddy listens, so the first failures are not reported. */
 const QUIET_FAILURES = 5;
 
-/** A shell reads byte by byte, so many certificates would not arrive within the limit of one command. */
+/** The most files in one command. A shell reads byte by byte, so more certificates might exceed the command's time limit. */
 const FILES_AT_ONCE = 25;
 
 /**
- * Reads a line with all names and a line for each new file. Then follows `more`, or an empty line and the configuration.
- * Each file is replaced in one step. If the input breaks off, `read` fails, and nothing is removed.
- * The version comes last, because only the end of the output is kept.
+ * The script that updates a proxy. Its input is a line with the names of all wanted files, and a line for each new
+ * file. Then follows either `more`, or an empty line and the configuration. Each file is replaced atomically. If the
+ * input breaks off, `read` fails and nothing is removed. Caddy's version is printed last, because only the end of the
+ * output is kept.
  */
 export const SCRIPT = `set -e; umask 077; cd "$1"
 read -r names
@@ -49,18 +50,18 @@ for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; d
 caddy reload --config -
 ${VERSION_SCRIPT}`;
 
-/** The content and the digest of a file that counts only by being there. */
-const HELD = "held";
+/** The content and digest of a marker file, of which only the existence matters. */
+const MARKER = "held";
 
 export type UpdateModules = CommandModules & WithStore<"clock" | "random">;
 
-/** The digests of hosts and of the files that hold requests, by their names. */
+/** The digest of each host and marker file, by its name. */
 type Digests = Readonly<Record<string, string>>;
 
 interface Wanted {
   readonly hosts: readonly Host[];
   readonly down?: readonly DownHost[];
-  readonly holds: readonly string[];
+  readonly markers: readonly string[];
   readonly digests: Digests;
   readonly config: string;
   /** The temporary certificate. */
@@ -72,14 +73,14 @@ interface Sent {
   wanted: Wanted | undefined;
   failures: number;
   error: string;
-  /** Undefined until it has taken a configuration. */
+  /** The proxy's Caddy version if that is outdated, or else "". Undefined until the proxy has accepted a configuration. */
   outdatedCaddy?: string;
   isBusy: boolean;
 }
 
 /** The inputs of the commands that bring a proxy from `before` to `wanted`. Only the last has the configuration, which makes it ready. */
 export function inputsOf(wanted: Wanted, before: Digests): readonly string[] {
-  const { hosts, down = [], holds, config, temporary } = wanted;
+  const { hosts, down = [], markers, config, temporary } = wanted;
   const keyed = [
     ...[...hosts, ...down].map(({ name, digest, certificate }) => ({
       name,
@@ -88,11 +89,11 @@ export function inputsOf(wanted: Wanted, before: Digests): readonly string[] {
     })),
     { name: TEMPORARY_FILE, digest: TEMPORARY_FILE, pem: temporary },
   ].filter(({ pem }) => pem);
-  const names = [...keyed.map(({ name }) => certificateFileOf(name)), ...holds].join(" ");
+  const names = [...keyed.map(({ name }) => certificateFileOf(name)), ...markers].join(" ");
   const files = keyed
     .filter(({ name, digest }) => before[name] !== digest)
     .map(({ name, pem }) => `${certificateFileOf(name)} ${pem?.replaceAll(/\r?\n/g, "\\n")}`);
-  files.push(...holds.filter((name) => !before[name]).map((name) => `${name} ${HELD}`));
+  files.push(...markers.filter((name) => !before[name]).map((name) => `${name} ${MARKER}`));
   const inputs: string[] = [];
   while (files.length > FILES_AT_ONCE)
     inputs.push([names, ...files.splice(0, FILES_AT_ONCE), "more\n"].join("\n"));
@@ -114,10 +115,14 @@ function wantedIn(
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
   const down = downHostsOf(view, hosts, nowMs);
-  const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts), ...unpooledFilesOf(hosts)];
+  const markers = [
+    ...queueFilesOf(view, hosts),
+    ...closedFilesOf(hosts),
+    ...unpooledFilesOf(hosts),
+  ];
   const digests = Object.fromEntries([
     ...[...hosts, ...down].map(({ name, digest }) => [name, digest] as const),
-    ...holds.map((name) => [name, HELD] as const),
+    ...markers.map((name) => [name, MARKER] as const),
     ...(temporary ? [[TEMPORARY_FILE, TEMPORARY_FILE] as const] : []),
   ]);
   const trustedProxies = trustedAmong(proxy.spec.trustedProxies, view.network.all());
@@ -127,7 +132,7 @@ function wantedIn(
     spec: { ...proxy.spec, trustedProxies },
   };
   const config = caddyConfig(hosts, settings, down);
-  return { hosts, down, holds, digests, config, temporary };
+  return { hosts, down, markers, digests, config, temporary };
 }
 
 /** The tasks of the proxy that can be reached. One on a silent node keeps what it has, and is updated when it is back. */
@@ -185,7 +190,7 @@ class ProxyUpdates implements Controller {
     if (!this.#isDue) return;
     this.#isDue = false;
     const proxy = proxyOf(this.#modules.store.view);
-    // The next term begins only when this loop has ended.
+    // Abortable, because the next leadership term cannot begin until this loop has ended.
     if (proxy)
       this.#temporary ??= await abortable(temporaryCertificate(proxy, this.#modules), signal);
     const { view } = this.#modules.store;
@@ -217,7 +222,7 @@ class ProxyUpdates implements Controller {
     const { clock, store } = this.#modules;
     sent.isBusy = true;
     const error = await this.#limit.run(() => this.#send(task, sent, wanted, signal), signal);
-    // After a failure, nobody knows which files the proxy has.
+    // After a failure it is unknown which files the proxy has, so all are sent again.
     sent.wanted = error === "" ? wanted : undefined;
     sent.failures = error === "" ? 0 : sent.failures + 1;
     const node = hostnameOf(task.nodeId, (id) => store.view.node.get(id));
@@ -230,7 +235,7 @@ class ProxyUpdates implements Controller {
     this.#wake();
   }
 
-  /** Returns why it has failed; empty if it has not. */
+  /** Sends `wanted` to one proxy. Returns the error message, or "" on success. */
   async #send({ id }: Task, sent: Sent, wanted: Wanted, signal: AbortSignal): Promise<string> {
     const late = new SwarmError("deadline", "it does not answer");
     const command = ["sh", "-c", SCRIPT, "sh", CERTIFICATES_DIR];
@@ -239,7 +244,8 @@ class ProxyUpdates implements Controller {
         using limit = deadline(this.#modules.clock, COMMAND_LIMIT_MS, signal, late);
         const update = { taskId: id, command, input: Buffer.from(text), client: "proxy" };
         const { exit, printed } = await runCommand(update, this.#modules, limit.signal);
-        // Caddy's log lines before its error have times, which would change the status each time.
+        // Keep only Caddy's error. The log lines before it have timestamps, which would change the stored status on
+        // every attempt.
         if (exit !== 0) return printed.replace(/^.*Error: /, "") || `exit status ${exit}`;
         if (printed !== "") sent.outdatedCaddy = outdatedCaddy(printed);
       }
@@ -260,7 +266,7 @@ class ProxyUpdates implements Controller {
     await this.#modules.store.update((tx) => {
       const proxy = proxyOf(tx.view);
       const before = proxy?.status ?? make("ProxyStatus");
-      // A new leader keeps the finding until it has heard all proxies.
+      // A new leader keeps the stored version until every running proxy has reported its own.
       const versions = running.map(
         ({ id }) => this.#sent.get(id)?.outdatedCaddy ?? before.outdatedCaddy,
       );

@@ -9,7 +9,10 @@ import { hostsOf, proxyOf } from "./site-lookup.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** The wait between two questions about a name, and the bounds of one that the authority asks for (§4.3.2). */
+/**
+ * The interval between two requests about a certificate, and the bounds for an interval that the authority asks for
+ * (RFC 9773 §4.3.2).
+ */
 const ASK_MS = 12 * HOUR_MS;
 const ASK_MIN_MS = 60_000;
 const ASK_MAX_MS = 24 * HOUR_MS;
@@ -22,7 +25,10 @@ export interface AdviceModules extends WithStore<"clock" | "log"> {
 class RenewalAdvice implements Controller {
   readonly kinds = ["proxy", "siteCertificate"] as const;
   readonly #modules: AdviceModules;
-  /** When each chain is due, by the monotonic clock. A new one is due at once (§4.3), and a new leader asks about all, one after the other. */
+  /**
+   * When to ask about each certificate chain, by the monotonic clock. A new certificate is due at once (RFC 9773
+   * §4.3), and so are all under a new leader.
+   */
   #dueAt = new Map<string, number>();
 
   constructor(modules: AdviceModules) {
@@ -47,14 +53,17 @@ class RenewalAdvice implements Controller {
     return lookIn(clock, clock.now() + Math.min(...this.#dueAt.values()) - clock.monotonic());
   }
 
-  /** Returns the time until the next question. Without a window, the time of renewal stays as it is. */
+  /**
+   * Asks for the certificate's renewal window, and stores the resulting time of renewal. Returns the wait until the
+   * next request.
+   */
   async #ask(
     { id, chain, expiresAtMs }: SiteCertificate,
     spec: ProxySpec,
     signal: AbortSignal,
   ): Promise<number> {
     const { store, clock, log, askAdvice } = this.#modules;
-    // §4.3 forbids the question. It stays in the schedule, because the clock may be wrong.
+    // RFC 9773 §4.3 forbids asking about an expired certificate. It stays scheduled, because the clock may be wrong.
     if (expiresAtMs <= clock.now()) return ASK_AFTER_FAILURE_MS;
     const bounded = (retryAfter: string, ownMs: number): number =>
       Math.min(Math.max(askedWaitMs(retryAfter, clock.now()) || ownMs, ASK_MIN_MS), ASK_MAX_MS);
@@ -71,7 +80,8 @@ class RenewalAdvice implements Controller {
       log.info({ name: id, url: explanation }, "the authority explains its window for a renewal");
     await store.update((tx) => {
       const old = tx.view.siteCertificate.get(id);
-      // A window is for one certificate, and would have its successor renewed at once.
+      // The window applies only to the certificate that was asked about. Applied to its successor, it would cause an
+      // immediate renewal.
       if (!window || old?.chain !== chain) return;
       const record = advised(old, window, clock.now());
       if (record.renewAtMs !== old.renewAtMs) tx.update("siteCertificate", record);

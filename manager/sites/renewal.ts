@@ -10,7 +10,10 @@ import type { EnabledProxy } from "./site-lookup.ts";
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 
-/** The waits double from this one. That makes five attempts in the first hour, as many as Let's Encrypt allows to fail. */
+/**
+ * The first wait after a failed order; it doubles with each failure. That makes five attempts in the first hour, as
+ * many as Let's Encrypt allows to fail.
+ */
 const RETRY_MIN_MS = 2 * MINUTE_MS;
 const RETRY_MAX_MS = DAY_MS / 4;
 const RETRY_AFTER_MAX_MS = 7 * DAY_MS;
@@ -18,8 +21,8 @@ const RETRY_AFTER_MAX_MS = 7 * DAY_MS;
 const ERROR_CHARS_MAX = 500;
 
 /**
- * Neither a window nor a team brings a renewal forward while a name has had so many certificates in a week. Let's Encrypt
- * issues five, which leaves two for admins.
+ * Once a name has had this many certificates in a week, neither the authority's renewal window nor a team's request
+ * causes an early renewal. Let's Encrypt issues five a week, which leaves two for admins.
  */
 export const ISSUES_MAX = 3;
 const WEEK_MS = 7 * DAY_MS;
@@ -27,7 +30,10 @@ const WEEK_MS = 7 * DAY_MS;
 /** No window delays a renewal until less than this share of the certificate's time is left. */
 const LEFT_MIN = 1 / 4;
 
-/** @param retryAfter the server's header: seconds, a date, or empty, which gives 0 */
+/**
+ * The wait that the server asks for.
+ * @param retryAfter its `Retry-After` header: seconds, a date, or empty, which gives 0
+ */
 export function askedWaitMs(retryAfter: string, nowMs: number): number {
   return Number(retryAfter) * 1_000 || Date.parse(retryAfter) - nowMs || 0;
 }
@@ -37,31 +43,41 @@ export function isRenewalOpen(record: SiteCertificate): boolean {
   return record.renewalsAsked > Math.max(record.renewalsDone, record.renewalsFailed);
 }
 
-/** When the record's certificate was issued. Authorities date it back, and the clock may have been ahead. */
+/**
+ * When the record's certificate was issued. `validFrom` alone is too early, since authorities backdate it, and
+ * recorded times in the future are ignored as clock errors.
+ */
 function startOf({ chain, issuedAtMs }: SiteCertificate, nowMs: number): number {
   const known = issuedAtMs.filter((ms) => ms <= nowMs);
   return Math.max(Date.parse(new X509Certificate(chain).validFrom), ...known);
 }
 
-/** From when a renewal ahead of time keeps within {@link ISSUES_MAX}. For certificates that last less than a week, their lifetime counts. */
+/**
+ * The earliest time at which an early renewal stays within {@link ISSUES_MAX}. The period is a week, or the
+ * certificate's lifetime if that is shorter.
+ */
 export function spareAt(record: SiteCertificate, nowMs: number): number {
   if (record.chain === "") return 0;
   const startMs = startOf(record, nowMs);
   const lifetimeMs = record.expiresAtMs - startMs;
-  // With a clock that is far ahead, it seems to have none.
+  // If the clock is far ahead, the lifetime comes out as zero or less.
   const periodMs = lifetimeMs > 0 ? Math.min(WEEK_MS, lifetimeMs) : WEEK_MS;
   if (record.issuedAtMs.length === 0) return startMs + Math.round(periodMs / ISSUES_MAX);
   return Math.min(record.issuedAtMs.at(-ISSUES_MAX) ?? -Infinity, startMs) + periodMs;
 }
 
-/** The record with a time of renewal in the window, as far as that is safe. Every leader picks the same for a certificate. */
+/**
+ * The record with its time of renewal moved into the authority's window, as far as that is safe. The point in the
+ * window follows from the certificate, so every leader picks the same.
+ */
 export function advised(
   record: SiteCertificate,
   { startMs, endMs }: RenewalWindow,
   nowMs: number,
 ): SiteCertificate {
   const { chain, renewAtMs, expiresAtMs } = record;
-  // A renewal that is due goes on. If the certificate looks expired, the clock may be wrong, and every window in the past.
+  // A renewal that is already due is not postponed. If the certificate looks expired, the clock may be wrong, and
+  // every window would seem past.
   if (Math.min(renewAtMs, expiresAtMs) <= nowMs) return record;
   const share = createHash("sha256").update(chain).digest().readUInt32BE() / 2 ** 32;
   const issuedMs = startOf(record, nowMs);
@@ -80,12 +96,13 @@ export function dueAt(
   if (isRenewalOpen(record)) return 0;
   const isAsked = record.renewalsAsked > record.renewalsDone;
   const isCurrent = chain !== "" && issuer === spec.acmeDirectory && !order && !isAsked;
-  // It was issued while the clock was far ahead, and the clock has been corrected since.
+  // Detects a certificate that was issued while the leader's clock was far ahead, if the clock has been corrected since.
   const isMistimed =
     (renewAtMs > expiresAtMs && expiresAtMs > nowMs) ||
-    // Only the swarm's own CA dates certificates by that clock.
+    // Only the swarm's own CA dates certificates by the leader's clock, so only those may not be valid yet.
     (issuer === "" && (record.issuedAtMs.at(-1) ?? 0) - BACKDATE_MS > nowMs);
-  // An admin who sets the proxy again has probably fixed something. Another manager's clock may have been ahead then.
+  // Changing the proxy's settings ends the back-off, since the admin has probably fixed something. A time in the
+  // future, from another manager's clock, is ignored.
   const isRetried = failedAtMs < setAtMs && setAtMs <= nowMs;
   // A failure that is dated in the future would hold back the renewal until then.
   const retryAtMs = isRetried || isAhead(failedAtMs, nowMs) ? 0 : record.retryAtMs;

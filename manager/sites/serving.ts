@@ -11,7 +11,10 @@ export function servingTasks(view: StoreView, serviceId: string): readonly Task[
   );
 }
 
-/** Tasks from before the site are not on the proxy's network, and those from before a change of its port listen elsewhere. */
+/**
+ * Whether a serving task can answer the site. Tasks that predate the site are not on the proxy's network, and those
+ * that predate a change of its port listen on the old one.
+ */
 export function isAnswered(view: StoreView, { id, spec }: Service): boolean {
   const { target } = spec?.task?.readiness ?? {};
   const fits = (task: Task): boolean =>

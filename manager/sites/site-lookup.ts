@@ -25,23 +25,23 @@ import { ownCertificate, type Keyed } from "./own-certificate.ts";
 /** Maximum number of sites in a swarm. Each handshake and request is matched against all of them. */
 export const NAMES_MAX = 1_000;
 
-/** Who may visit a site. */
+/** The access control of a site: its IP allowlist and its password. */
 export interface Guard {
-  /** The addresses that may; undefined if all may. */
+  /** The allowed address ranges; undefined if all addresses are allowed. */
   readonly allow?: readonly string[] | undefined;
   /** Set if a password is asked for. Without its secret, nobody gets in. */
   readonly password?: { readonly secret: Secret | undefined };
 }
 
 export interface Route extends Site {
-  /** Absent if everybody may. */
+  /** Absent if the site is open to everybody. */
   readonly guard?: Guard;
   /** For a wildcard: the names that it covers, but that have sites of their own. */
   readonly except?: readonly string[];
   readonly service: Service;
   /** The service's virtual address on the proxy's network; empty until it has one. */
   readonly address: string;
-  /** Set while the address and the port are still those of the service that had the site before. */
+  /** Set during a handover, while `address` and `port` are still those of the source service, which had the site before. */
   readonly source?: { readonly handover: Handover; readonly item: Passage };
   readonly maintenance?: SiteMaintenance;
 }
@@ -52,25 +52,25 @@ export interface Host {
   /** The longest path first. */
   readonly routes: readonly Route[];
   readonly certificate: Keyed | undefined;
-  /** Whether that is a user's, which the swarm does not renew. */
+  /** Whether `certificate` is a user's own, which the swarm does not renew. */
   readonly isOwn: boolean;
   /** Whether all its routes leave TLS to a proxy in front. It has no certificate then. */
   readonly leavesTls?: boolean;
-  /** Changes whenever the proxies need something else for this name. */
+  /** A digest of all that the proxies need for this name. */
   readonly digest: string;
 }
 
 export type EnabledProxy = Proxy & { readonly spec: ProxySpec };
 
-/** Undefined while it is disabled. */
+/** The proxy; undefined while it is disabled. */
 export function proxyOf(view: StoreView): EnabledProxy | undefined {
   const [proxy] = view.proxy.all();
   return proxy?.spec ? (proxy as EnabledProxy) : undefined;
 }
 
 /**
- * What a digest covers besides a route's target. It is empty without options. Digests are stored and compared between
- * managers, so that of an unchanged route must never change.
+ * The route's options, as input for its host's digest; empty if it has none. Digests are stored and compared between
+ * managers of different releases, so the result for an unchanged route must never change.
  */
 function optionsOf({ path, service, guard, except, maintenance }: Route): readonly unknown[] {
   const { protocol, affinity, leavesTls, compresses, logs } = service.spec?.https ?? {};
@@ -88,15 +88,16 @@ function optionsOf({ path, service, guard, except, maintenance }: Route): readon
   return options.some(Boolean) ? [[path, ...options]] : [];
 }
 
-/** The options from which a route has a protection, and the path that has them. */
+/** The site options that protect a route, and the path of the site that has them. */
 interface Protector {
   readonly path: string;
   readonly https: Https;
 }
 
 /**
- * Each protection is the route's own, or else that of its giver, or else that of the nearest path above it.
- * @param routes of its name, by {@link urlOf}
+ * Finds the route's password and allowlist. Each is the route's own, or else that of its handover's source service, or
+ * else that of the nearest parent path.
+ * @param routes all routes of the same host, by {@link urlOf}
  */
 export function protectorsOf(
   route: Route,
@@ -121,7 +122,7 @@ function withGuard(
   routes: ReadonlyMap<string, readonly Route[]>,
 ): Route {
   const { allow: limiting, password: asking } = protectorsOf(route, routes);
-  // A visitor from anywhere may arrive with an address of the ingress network.
+  // Ranges in the ingress network are dropped, because any visitor may arrive with such an address.
   const allow = limiting && trustedAmong(limiting.https.allow, view.network.all());
   if (!asking) return allow ? { ...route, guard: { allow } } : route;
   const password = { secret: view.secret.get(asking.https.passwordId) };
@@ -159,14 +160,17 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   };
 }
 
-/** A certificate that is gone must not keep the configuration from the other sites. */
+/**
+ * The site options of a handover's source, without a certificate whose secret is gone. That error would block the
+ * configuration of all sites.
+ */
 function sourceOptions(view: StoreView, { https }: Handover): Handover["https"] {
   return https?.certificate && !view.secret.get(https.certificateId)
     ? { ...https, certificate: "" }
     : https;
 }
 
-/** Leads the sites that are being handed over to their givers. */
+/** Routes each site that is being handed over to the source service, which had it before. */
 function routeToHandoverSources(view: StoreView, byName: Map<string, Route[]>): void {
   for (const handover of view.handover.all())
     for (const item of handover.passages) {
@@ -174,7 +178,7 @@ function routeToHandoverSources(view: StoreView, byName: Map<string, Route[]>): 
       const { site } = item;
       const routes = byName.get(site.name) ?? [];
       const claimed = routes.find(({ path }) => path === site.path);
-      // After a failed receiver was rolled back, no service has the site.
+      // If the target service's update was rolled back, no service has the site, so a placeholder stands for the source.
       const spec = make("ServiceSpec", {
         annotations: handover.annotations,
         https: sourceOptions(view, handover),
@@ -199,11 +203,14 @@ function noteMaintenance(entries: readonly SiteMaintenance[], byName: Map<string
   }
 }
 
-/** Sorted, so that every leader writes the same configuration. Caddy then has nothing to reload. */
+/**
+ * All hosts with their routes. They are sorted, so that every leader writes the same configuration and Caddy has
+ * nothing to reload.
+ */
 export function hostsOf(view: StoreView, { networkId, maintenance }: Proxy): readonly Host[] {
   const byName = new Map<string, Route[]>();
   for (const service of view.service.by("network", networkId)) {
-    // A giver that gets its site back has its address again a moment later.
+    // A handover's source that gets its site back has no virtual address for a moment, so the handover's is used.
     const given =
       service.endpoint?.virtualIps.find((one) => one.networkId === networkId) ??
       view.handover.get(service.id)?.virtualIp;

@@ -10,10 +10,10 @@ import type { Proxy } from "../../proto/generated.ts";
 /** Its file in each proxy. No site can have such a name. */
 export const TEMPORARY_FILE = "temporary@";
 
-/** Longer than a leader lasts. */
+/** The certificate's lifetime, which is longer than any leader's term. */
 const LIFETIME_MS = 10 * 365 * 24 * 3_600_000;
 
-/** The chain and then its key. */
+/** Creates the certificate, and returns its chain followed by its key, as PEM. */
 export async function temporaryCertificate(
   { caCertificate, caKey }: Proxy,
   modules: CaModules,

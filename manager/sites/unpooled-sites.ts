@@ -1,8 +1,8 @@
 /**
- * Which sites must not use the proxies' kept connections. That must not reload Caddy, so each proxy has a file for such a site. A look
- * for a file costs a twentieth of a request, so this one stands for both reasons:
- * - The site is closed, and only the way past the pool leads to its page.
- * - The autoscaler counts its service's connections to the virtual address, and would miss all requests in the pool.
+ * The marker file of a site that must not use the proxies' connection pool. A file avoids a reload of Caddy. Looking
+ * for one costs a twentieth of a request, so this one file covers both reasons:
+ * - The site is closed, and only requests that bypass the pool reach its page.
+ * - The autoscaler counts connections to the service's virtual address, and would miss all pooled requests.
  */
 import { countsConnections } from "../../model/scale.ts";
 import type { Site } from "../../proto/generated.ts";

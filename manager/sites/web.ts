@@ -1,4 +1,4 @@
-/** The leader's calls to the names of sites. Teams choose those names, so whatever answers is a stranger. */
+/** The leader's HTTP requests to the names of sites. Teams choose those names, so any server that answers is untrusted. */
 import { lookup } from "node:dns/promises";
 import http from "node:http";
 import https from "node:https";
@@ -11,7 +11,7 @@ const TEXT_BYTES_MAX = 1_024;
 
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 
-/** As many as Let's Encrypt follows. */
+/** The most redirects that are followed, as with Let's Encrypt. */
 export const REDIRECTS_MAX = 10;
 
 export interface WebRequest {
@@ -30,12 +30,12 @@ export interface WebReply {
   readonly headers: http.IncomingHttpHeaders;
   /** The start of the body. It is only compared, and never stored, logged or shown. */
   readonly text: string;
-  /** The leader's end of the connection. */
+  /** The local port of the leader's connection. */
   readonly localPort?: number | undefined;
 }
 
 export interface Web {
-  /** Sorted. Empty if the name has no address, and undefined if the leader's name server has not said so. */
+  /** The name's addresses, sorted. Empty if the name has none, and undefined if the lookup has failed. */
   resolve(name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
   /** Undefined if nothing has answered when the connection ends, or `signal` aborts. */
   send(request: WebRequest, signal: AbortSignal): Promise<WebReply | undefined>;
@@ -64,7 +64,7 @@ async function textOf(reply: http.IncomingMessage): Promise<string> {
       if (text.length >= TEXT_BYTES_MAX) break;
     }
   } catch {
-    // What has arrived counts.
+    // If the body breaks off, the part that has arrived is used.
   }
   return text.slice(0, TEXT_BYTES_MAX);
 }
@@ -89,7 +89,8 @@ export const systemWeb: Web = {
       path: url.pathname + url.search,
       headers: { ...headers, Host: url.hostname, "User-Agent": USER_AGENT },
       servername: url.hostname,
-      // The certificate may be a CDN's, a private CA's, or expired. No request has a secret that shows any content.
+      // The certificate is not verified: it may be a CDN's, a private CA's, or expired. No request carries a secret
+      // that gives access to content.
       rejectUnauthorized: false,
       agent: false,
       signal,

@@ -8,7 +8,7 @@ import { readView, type Rpc } from "../context.ts";
 
 const FORMER_ACCOUNTS_MAX = 16;
 
-/** Less than a request of the API may take. */
+/** The time limit for checking the account. It is below the API's limit for a request. */
 const CHECK_LIMIT_MS = 12_000;
 
 function bindingOf(
@@ -28,8 +28,8 @@ function bindingOf(
 }
 
 /**
- * The proxy with the binding that its requested spec means, and with the key of that binding's account.
- * @param newKey for a binding that has no account yet
+ * The proxy with the external account binding that the request means, and with the account key for that binding.
+ * @param newKey the key to use if the binding has no account yet
  */
 export function withAccount(
   proxy: EnabledProxy,
@@ -38,7 +38,7 @@ export function withAccount(
 ): EnabledProxy {
   const spec = { ...proxy.spec, binding: bindingOf(proxy.spec, before) };
   const { id = "" } = spec.binding ?? {};
-  // A new proxy has had no account.
+  // The account stays if the binding is unchanged, or if the proxy is new and already has `newKey`.
   if (id === proxy.accountBindingId || proxy.accountKey === newKey)
     return { ...proxy, spec, accountBindingId: id };
   const present = { bindingId: proxy.accountBindingId, key: proxy.accountKey };
@@ -52,7 +52,10 @@ export function withAccount(
   };
 }
 
-/** The account's key is stored by now, so a binding that works only once is not lost. */
+/**
+ * Registers or verifies the ACME account. Its key was stored beforehand, so a binding that works only once is not lost
+ * if this call fails.
+ */
 export const checkProxyAccount: Rpc<"checkProxyAccount"> = async (modules, _, call) => {
   const proxy = proxyOf(await readView(modules, ReadConsistency.LINEARIZABLE, call));
   if (!proxy?.spec.acmeDirectory) throw failedPrecondition("the proxy uses no ACME server");

@@ -1,4 +1,7 @@
-/** Switches the maintenance pages of sites. They are noted in the proxy, so no deployment changes them, and no task is replaced. */
+/**
+ * Turns the maintenance pages of sites on and off. The state is stored in the proxy object, so deployments do not
+ * change it, and no task is replaced.
+ */
 import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { nameOf, ownerOf } from "../../../model/owner.ts";
@@ -14,7 +17,10 @@ const SWITCH_LIMIT_MS = 15_000;
 
 const textOf = ({ name, path }: Pick<Site, "name" | "path">): string => `${name}${path}`;
 
-/** The site that `target` names, also as a URL; otherwise all sites of that service. Those of other teams do not exist. */
+/**
+ * The site that `target` names, also as a URL, or else all sites of the service `target`. Sites of other teams are
+ * treated as missing.
+ */
 function routesAt(all: readonly Route[], target: string, team: string): readonly Route[] {
   const own = all.filter(
     ({ service, port }) => port !== 0 && (team === "" || ownerOf(service.spec) === team),
@@ -31,7 +37,10 @@ function routesAt(all: readonly Route[], target: string, team: string): readonly
   );
 }
 
-/** Returns the sites that it has switched, or that were so already. */
+/**
+ * Stores the requested maintenance state. Returns the sites that the request names, including those that already had
+ * that state.
+ */
 function note(
   tx: Transaction,
   { target, isOn }: SetMaintenanceRequest,
@@ -58,7 +67,7 @@ function note(
   return chosen;
 }
 
-/** Whether all proxies that run have the present state of these names. One that starts gets it before its first client. */
+/** Whether all running proxies have loaded the current state of these names. A starting proxy gets it before its first client. */
 function isSwitched(view: StoreView, names: ReadonlySet<string>): boolean {
   const proxy = proxyOf(view);
   const tasks = [...view.task.by("service", proxy?.serviceId ?? "")];
@@ -68,7 +77,7 @@ function isSwitched(view: StoreView, names: ReadonlySet<string>): boolean {
   );
 }
 
-/** It returns when visitors see the change, since a migration may follow at once. */
+/** Returns only when all proxies have the change, since the user may start a migration right afterwards. */
 export const setMaintenance: Rpc<"setMaintenance"> = async ({ store, clock }, request, call) => {
   const team = call.caller.team ?? "";
   const routes = await store.update((tx) => note(tx, request, team, clock.now()), call);

@@ -1,4 +1,4 @@
-/** Finds the nodes on which the proxy would take the clients of another program, or is closed by the firewall. */
+/** Finds the nodes on which another program uses a port of the proxy, or a firewall closes one. */
 import { closesPort, openingOf } from "../../../contract/host-firewall.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { nodeFits } from "../../../model/constraint.ts";
@@ -25,7 +25,7 @@ function portNames({ endpoint }: ServiceSpec): readonly string[] {
   );
 }
 
-/** A paused node keeps its proxy, and one that is down gets it back. */
+/** Whether the proxy is meant to run on the node. A paused node keeps its proxy, and a node that is down gets it back. */
 function runsProxy(node: Node, { task }: ServiceSpec): boolean {
   const isDrained = node.spec?.availability === NodeAvailability.DRAIN;
   return !isDrained && nodeFits(node, task?.placement?.constraints ?? []);
@@ -42,7 +42,10 @@ function clashOn(node: Node, spec: ServiceSpec): PortClash | undefined {
   };
 }
 
-/** A node without overlays reports no ports of other programs. It only finds that it cannot bind one. */
+/**
+ * A port of the proxy that the node has failed to bind. Nodes without overlay networks report only that, not the ports
+ * of other programs.
+ */
 function troubleOn(node: Node, spec: ServiceSpec): PortClash | undefined {
   const { hostname, networking } = node.description ?? {};
   const trouble = networking?.portTroubles.find(({ port }) => portNames(spec).includes(port));
@@ -56,8 +59,8 @@ function troubleOn(node: Node, spec: ServiceSpec): PortClash | undefined {
 }
 
 /**
- * Throws `failed-precondition` if the proxy's service, with `spec`, would cut another program off. A clash that it has with
- * the `stored` spec is a finding, and must not block changes of other settings.
+ * Throws `failed-precondition` if the proxy's service, with `spec`, would take a port from another program. A clash
+ * that already exists with the `stored` spec is left to `swarm doctor`, so that it does not block other changes.
  */
 export function refuseClashes(
   view: StoreView,
@@ -76,7 +79,7 @@ export function refuseClashes(
   );
 }
 
-/** Those of the enabled proxy. A node that is down has its own finding. */
+/** The port clashes of the enabled proxy. Nodes that are down are left out, since they have a finding of their own. */
 export function portClashes(view: StoreView): readonly PortClash[] {
   const spec = view.service.get(proxyOf(view)?.serviceId ?? "")?.spec;
   if (!spec) return [];
@@ -84,7 +87,7 @@ export function portClashes(view: StoreView): readonly PortClash[] {
   return nodes.flatMap((node) => clashOn(node, spec) ?? troubleOn(node, spec) ?? []);
 }
 
-/** The nodes whose firewall closes a port of the enabled proxy. Browsers do without UDP. */
+/** The nodes whose firewall closes a TCP port of the enabled proxy. UDP is ignored, since browsers fall back to TCP. */
 export function closedPorts(view: StoreView): readonly PortClash[] {
   const spec = view.service.get(proxyOf(view)?.serviceId ?? "")?.spec;
   if (!spec) return [];

@@ -22,7 +22,7 @@ function entriesFor(view: StoreView, services: Iterable<Pick<Service, "spec">>):
   return count;
 }
 
-/** Throws if `spec`, beside the `others`, takes the swarm beyond {@link GUARD_ENTRIES_MAX}, or further beyond it. */
+/** Throws if `spec` and the `others` together exceed {@link GUARD_ENTRIES_MAX}, unless the change does not increase the total. */
 export function checkGuardSize(
   view: StoreView,
   spec: ServiceSpec,

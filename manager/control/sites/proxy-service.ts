@@ -17,7 +17,7 @@ import { PROXY_NAME } from "../../../contract/proxy-name.ts";
 function firstSpec(): ServiceSpec {
   const container = make("ContainerSpec", {
     command: ["caddy", "run"],
-    // Keys stay off the nodes' disks, as secrets do.
+    // A tmpfs keeps the sites' private keys off the nodes' disks.
     mounts: [make("Mount", { type: MountType.TMPFS, target: CERTIFICATES_DIR })],
     capabilityDrop: ["ALL"],
     capabilityAdd: ["CAP_NET_BIND_SERVICE"],
@@ -40,7 +40,10 @@ function firstSpec(): ServiceSpec {
   });
 }
 
-/** What an admin has changed in the service since, such as a memory limit, stays. */
+/**
+ * The spec of the proxy's service for a request. Changes that an admin has made to the `stored` spec, such as a memory
+ * limit, are preserved.
+ */
 export function proxyService(
   { image, constraints, spec: asked }: SetProxyRequest,
   stored: ServiceSpec | null,

@@ -104,7 +104,7 @@ function deploy(
   const annotations = make("Annotations", { name: PROXY_NAME });
   const network = make("NetworkSpec", { annotations, driver: make("Driver", { name: "overlay" }) });
   tx.create("network", make("Network", { id: networkId, spec: network }));
-  // The checks have not seen this network, since it is not stored yet.
+  // The network is attached only after `checkReferences`, which would not find it: it is not stored yet.
   const networks = [make("NetworkAttachmentConfig", { target: networkId })];
   const joined = { ...spec, task: make("TaskSpec", { ...spec.task, networks }) };
   const specVersion = firstSpecVersion(store.version);
@@ -112,7 +112,7 @@ function deploy(
   return { serviceId, networkId };
 }
 
-/** The keys and certificates stay, so that enabling it again orders none. */
+/** Removes the proxy's service and network. Keys and certificates stay, so that enabling the proxy again orders no new ones. */
 function disable(tx: Transaction): void {
   const { view } = tx;
   const proxy = proxyOf(view);

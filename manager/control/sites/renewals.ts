@@ -1,4 +1,4 @@
-/** Users' requests for new certificates. Control counts them, and the leader orders (`manager/sites/certificates.ts`). */
+/** Users' requests for new certificates. A request only increases a counter; `manager/sites/certificates.ts` places the order. */
 import { isAhead } from "../../../lib/schedule.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { ownerOf } from "../../../model/owner.ts";
@@ -10,7 +10,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { readView, type Rpc } from "../context.ts";
 import { timeText } from "./site-states.ts";
 
-/** The names of a team, or with an empty name all. */
+/** The hosts that belong entirely to `team`; all hosts if `team` is empty. */
 function hostsFor(view: StoreView, proxy: EnabledProxy, team: string): readonly Host[] {
   return hostsOf(view, proxy).filter(
     ({ routes }) => team === "" || routes.every(({ service }) => ownerOf(service.spec) === team),
@@ -25,7 +25,7 @@ function whyNotOrdered({ name, isOwn, leavesTls }: Host): string {
     : "";
 }
 
-/** The authority's limits are those of the whole swarm's account, so a team may neither skip a back-off nor order often. */
+/** The authority's rate limits apply to the whole swarm's account, so a team may neither skip a back-off nor renew often. */
 function checkTeamLimits(record: SiteCertificate, nowMs: number): void {
   const other = `Next, as an admin: swarm proxy renew ${record.id}`;
   if (record.retryAtMs > nowMs && !isAhead(record.failedAtMs, nowMs))

@@ -1,4 +1,4 @@
-/** Admits the sites of a service. The store checks the claims again when it applies the change. */
+/** Validates the sites of a service. The store checks again that each site is free when it applies the change. */
 import { domainToUnicode } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
@@ -40,7 +40,10 @@ const SITES_MAX = 50;
 
 const UNAVAILABLE = { details: { reason: "site-unavailable" } } as const;
 
-/** Empty unless a secret has exactly that name. It is looked up as the API does when it checks whose it is. */
+/**
+ * The ID of the secret with exactly this name, or "". The lookup matches the API's ownership check, so that both find
+ * the same secret.
+ */
 function secretIdOf(view: StoreView, name: string): string {
   if (view.secret.named(name).size === 0) return "";
   const secret = view.secret.resolve(name);
@@ -79,13 +82,16 @@ function obstacleIn(view: StoreView, spec: ServiceSpec): string {
     return "requests through the proxy start no task, so autoscale needs min=1";
   if (own.some(({ nodeNetwork }) => nodeNetwork !== ""))
     return "it is on a network of the node, so give it an overlay instead";
-  // The proxy's network would give it a way out.
+  // Joining the proxy's network would give an isolated service external access.
   if (own.length > 0 && own.every(({ target }) => view.network.get(target)?.spec?.internal))
     return "all its networks are internal, so add one that is not";
   return "";
 }
 
-/** A name that the service has already stays its own, also if the grant has been withdrawn. */
+/**
+ * Throws unless the service's owner may use each name, and no other service has the site. A service keeps a name that
+ * it already has, even if its team's grant was withdrawn.
+ */
 function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
   const owner = ownerOf(spec);
   const [team] = view.team.named(owner);
@@ -118,7 +124,7 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
 
 function checkProtection(view: StoreView, { allow, password, passwordId }: Https): void {
   const ranges = ALLOWED_RANGES.format(allow);
-  // One range that Caddy cannot read would keep the configuration from all sites.
+  // One range that Caddy cannot parse would make it refuse the configuration of all sites.
   if (allow.length > 0 && !isDeepStrictEqual(ALLOWED_RANGES.parse(ranges), [...allow]))
     throw invalid("write each range of skep.https.allow in its shortest form");
   if (password === "") return;
@@ -146,7 +152,7 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
   // Callers of gRPC have not gone through the label's parser.
   for (const text of https.sites.map(siteText))
     if (siteText(parseSite(text)) !== text) throw invalid(`write the site ${text} in lower case`);
-  // Caddy refuses its whole configuration for one name that is not valid Punycode. Such a label is not decoded.
+  // Caddy refuses its whole configuration for one name with invalid Punycode. `domainToUnicode` leaves such a label undecoded.
   for (const { name } of https.sites)
     if (/(^|\.)xn--/.test(domainToUnicode(name)))
       throw invalid(`"${name}" is not a DNS name: what follows xn-- is not valid Punycode`);

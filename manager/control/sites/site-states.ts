@@ -19,10 +19,10 @@ import {
   type Host,
   type Route,
 } from "../../sites/site-lookup.ts";
-import { awaitsVisit, lastVisit, needsVisits } from "../../sites/visits/visit-record.ts";
+import { awaitsCheck, lastCheck, needsSiteChecks } from "../../sites/checks/check-record.ts";
 import { NO_TRUSTED_PROXY } from "./trusted-proxies.ts";
 
-/** From then on, a user has to replace their own certificate. */
+/** How long before a user's own certificate expires the site gets a warning. */
 const OWN_WARNING_MS = 14 * 24 * 3_600_000;
 
 export const timeText = (ms: number): string =>
@@ -31,7 +31,7 @@ export const timeText = (ms: number): string =>
 const problemWith = (code: string, text: string): SiteProblem =>
   make("SiteProblem", { code, text });
 
-/** Says who still serves a site or port, and for how long. */
+/** Says which old service still serves a site or port during a handover, and until when. */
 export function handoverText(view: StoreView, handover: Handover, item: Passage): string {
   const target = view.service.get(item.receiverId);
   const end = timeText(item.beganAtMs + HANDOVER_MS_MAX);
@@ -57,17 +57,17 @@ function problemOf(
   const withExpiry = (text: string): string => [text, expiry].filter(Boolean).join("; ");
   if (proxy.status?.error) return problemWith("proxy-failing", proxy.status.error);
   if (!hasProxy) return problemWith("proxy-failing", "no proxy runs");
-  // An update that fails may return to such a spec after the last trusted proxy is gone.
+  // A rollback can restore `skep.https.tls=front` after the last trusted proxy was removed.
   if (leavesTls && proxy.spec.trustedProxies.length === 0)
     return problemWith("proxy-failing", NO_TRUSTED_PROXY);
   if (leavesTls) return null;
-  // A renewal is late when half of the time for it has passed.
+  // A renewal is late once half the time between its due date and the expiry has passed.
   const renewAtMs = Math.min(record?.renewAtMs ?? Infinity, expiresAtMs);
   const isLate = isOwn
     ? expiresAtMs - nowMs < OWN_WARNING_MS
     : nowMs > (renewAtMs + expiresAtMs) / 2;
   if (record?.error && !isOwn && !record.reach) {
-    // Without the leader's own call, nothing else names this cause.
+    // With the DNS check skipped, no other message mentions that port 80 must be forwarded.
     const { http } = portsOf(proxy.spec);
     const forward =
       proxy.spec.skipsDnsCheck && http !== HTTP_PORT
@@ -98,7 +98,7 @@ function protectionOf(
   const { password, allow } = protectorsOf(route, routes);
   const from = (path: string): string => (path === route.path ? "" : route.name + path);
   return {
-    // A redirect leaves the password to its target.
+    // A redirect from `www` asks for no password, because the site that it leads to does.
     password:
       password && route.port !== 0
         ? { values: [password.https.password], inheritedFrom: from(password.path) }
@@ -107,7 +107,7 @@ function protectionOf(
   };
 }
 
-/** The ranges whose addresses can stand for anybody, and whose they are. The proxy admits nobody by such an address. */
+/** The ranges whose addresses relay other clients, each with a description. The proxy never admits a client by such an address. */
 function relayRanges(view: StoreView, { spec }: EnabledProxy): ReadonlyMap<string, string> {
   return new Map([
     ...spec.trustedProxies.map((range) => [range, "the trusted proxies"] as const),
@@ -130,7 +130,7 @@ function rangeProblem(
   return null;
 }
 
-/** The sites of a team, or with an empty name all. */
+/** The states of the sites of `team`; of all sites if `team` is empty. */
 export function siteStates(view: StoreView, team: string, nowMs: number): readonly SiteState[] {
   const proxy = proxyOf(view);
   if (!proxy) return [];
@@ -149,12 +149,13 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
       const hasTask = source
         ? servingTasks(view, source.handover.id).length > 0
         : isAnswered(view, service);
-      const isVisited = hasProxy && hasTask && needsVisits(route);
-      const visit = isVisited ? lastVisit(view, route) : undefined;
-      const isAnswering = !isVisited || (visit !== undefined && !visit.isBroken);
-      // Silent addresses are the lesser problem, and the doctor may fold them into a node's finding.
-      const isVisitWorse = visit?.isBroken || problem?.silentAddresses.length;
-      const worse = isVisitWorse && !visit?.problem?.silentAddresses.length ? visit?.problem : null;
+      const isChecked = hasProxy && hasTask && needsSiteChecks(route);
+      const check = isChecked ? lastCheck(view, route) : undefined;
+      const isAnswering = !isChecked || (check !== undefined && !check.isBroken);
+      // Choose between the host's problem and the site check's. Silent addresses rank lowest, since the doctor may
+      // merge them into a node's finding.
+      const isCheckWorse = check?.isBroken || problem?.silentAddresses.length;
+      const worse = isCheckWorse && !check?.problem?.silentAddresses.length ? check?.problem : null;
       const isStopped = !source && Boolean(service.spec?.stopped);
       const protection = protectionOf(route, byUrl);
       return {
@@ -170,13 +171,13 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
         lacksOnlyTask: isInPlace && !hasTask,
         isStopped,
         isAtZero: !source && !isStopped && isStoppedOrAtZero(service),
-        awaitsVisit: isInPlace && isVisited && awaitsVisit(route, visit),
+        awaitsVisit: isInPlace && isChecked && awaitsCheck(route, check),
         expiresAtMs,
         hasTls: host.leavesTls || expiresAtMs > nowMs,
         problem:
           worse ??
           problem ??
-          visit?.problem ??
+          check?.problem ??
           handoverProblem(view, route) ??
           (isInPlace && isAnswering ? rangeProblem(protection, relays) : null),
       };

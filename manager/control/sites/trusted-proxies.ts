@@ -1,4 +1,4 @@
-/** Admits what an admin says about the proxies in front, and the sites that depend on them. */
+/** Validates the trusted proxies (CDNs or load balancers in front of the swarm), and the sites that depend on them. */
 import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import { blockOf, blocksAround } from "../../../lib/subnet.ts";
 import { nameOf } from "../../../model/owner.ts";
@@ -7,7 +7,7 @@ import type { Https, ProxySpec } from "../../../proto/generated.ts";
 import { proxyOf } from "../../sites/site-lookup.ts";
 import type { StoreView } from "../../store/tables.ts";
 
-/** Each request is matched against all of them. The large CDNs publish up to about 200. */
+/** The most trusted ranges. Each request is matched against all of them, and large CDNs publish up to about 200. */
 const RANGES_MAX = 256;
 
 const LOOPBACK: ReadonlySet<string> = new Set(["127.0.0.0/8", "::1/128"]);

@@ -5,12 +5,15 @@
 import { ACCESS_LOGGER, loggerOf } from "../../../model/sites.ts";
 import type { Host, Route } from "../site-lookup.ts";
 
-/** For each service and proxy: this many lines in a second, and then one of a hundred. A flood leaves the others' lines. */
+/**
+ * Log sampling for each service on each proxy: 100 lines a second, and then one in a hundred. A flood on one site does
+ * not displace other sites' lines.
+ */
 const SAMPLING = { interval: 1e9, first: 100, thereafter: 100 } as const;
 
 const DELETE = { filter: "delete" } as const;
 
-/** Cuts at the query, which may have passwords. */
+/** A log filter that truncates a value, and cuts off its query string, which may contain passwords. */
 const cutAt = (charsMax: number): object => ({
   filter: "regexp",
   regexp: `(?s)^([^?]{0,${charsMax}}).*`,
@@ -48,8 +51,8 @@ const FAILURES = {
 const UPSTREAM_LOGGER = "http.handlers.reverse_proxy";
 
 /**
- * Caddy encodes each request for this log in advance, also if it writes no line. And it writes one for each request that finds no
- * task, which could displace the lines of other sites.
+ * The reverse proxy's log, without the request field and sampled. Caddy encodes that field for every request even if
+ * it logs nothing, and logs each request that finds no task, which could displace the lines of other sites.
  */
 const UPSTREAMS = {
   include: [UPSTREAM_LOGGER],
@@ -57,7 +60,7 @@ const UPSTREAMS = {
   sampling: { ...SAMPLING, first: 10 },
 } as const;
 
-/** What the configuration and each server of sites need for that. */
+/** The logging settings for the root of Caddy's configuration, and for each server. */
 export function accessLogs(hosts: readonly Host[]): {
   readonly root: object;
   readonly server: object;

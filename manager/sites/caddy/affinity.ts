@@ -1,4 +1,7 @@
-/** Keeps a visitor with one task. The overlay sees only the proxy's address, so Caddy has to know the tasks, and choose one. */
+/**
+ * Session affinity: sends a visitor's requests to the same task. The overlay's load balancer sees only the proxy's
+ * address, so Caddy must know the tasks and choose one.
+ */
 import { createHash } from "node:crypto";
 import { ClientPolicySessionAffinity, HttpsAffinity } from "../../../proto/generated.ts";
 import type { Route } from "../site-lookup.ts";
@@ -7,11 +10,14 @@ import { servingIdOf } from "./tasks.ts";
 export interface Affinity {
   /** The handlers before `reverse_proxy`. */
   readonly before: readonly object[];
-  /** Its `selection_policy`, with which every proxy makes the same choice. */
+  /** The `selection_policy` of `reverse_proxy`. With it, every proxy chooses the same task. */
   readonly policy: object;
 }
 
-/** Caddy's cookie lacks HttpOnly, and is Secure only in some cases. */
+/**
+ * A handler that adds `Secure` and `HttpOnly` to the affinity cookie. Caddy omits `HttpOnly`, and sets `Secure` only
+ * in some cases.
+ */
 function securing(name: string): object {
   const replace = "$1; Path=/; Secure; HttpOnly; SameSite=None";
   const edit = { search_regexp: `^(${name}=[0-9a-f]+).*$`, replace };
@@ -23,9 +29,10 @@ export function affinityOf(route: Route): Affinity | undefined {
   const { service, source, path } = route;
   const { https, clientPolicy } = source?.handover ?? service.spec ?? {};
   if (https?.affinity === HttpsAffinity.COOKIE) {
-    // Each path of a name may lead to another service.
+    // The cookie's name depends on the path, because each path of a host may lead to another service.
     const name = `skep-affinity-${createHash("sha256").update(path).digest("hex").slice(0, 8)}`;
-    // The secret only veils the task's address. Whatever the cookie says, Caddy chooses among these tasks.
+    // The secret need not be confidential: it only hides the task's address, and no cookie can select a task of
+    // another service.
     const policy = { policy: "cookie", name, secret: servingIdOf(route) };
     return { before: [securing(name)], policy };
   }

@@ -4,7 +4,10 @@ import { answer } from "./answers.ts";
 
 export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
-/** It gets the same answer, and tells the leader that a name leads to a proxy. A server in front may keep the other path for itself. */
+/**
+ * Answers like the challenge path, and proves to the leader that a name leads to a proxy. It is separate because a
+ * server in front may handle ACME challenges itself.
+ */
 export const PROOF_PATH = "/.well-known/skep-proxy/";
 
 /** What follows the token in the answer to an HTTP challenge: the thumbprint of the account's key (RFC 7638). */

@@ -1,6 +1,6 @@
 /** Compresses what a site sends. */
 
-/** An event stream is not among them: its events would wait in the compressor. */
+/** The content types that are compressed. Event streams are left out, because their events would wait in the compressor. */
 const TYPES = [
   ...["html", "css", "plain", "javascript", "xml", "csv", "markdown"].map((one) => `text/${one}`),
   ...["json", "javascript", "xml", "wasm"].map((one) => `application/${one}`),
@@ -10,7 +10,10 @@ const TYPES = [
   "image/svg+xml",
 ];
 
-/** Whatever the type, Caddy's compressor holds the headers back until the body begins. These clients wait for them. */
+/**
+ * Matchers for streaming requests, which skip compression. For any content type, Caddy's compressor delays the headers
+ * until the body begins, and these clients wait for the headers.
+ */
 const STREAMS = [
   { header: { Accept: ["*text/event-stream*"] } },
   { header: { "Content-Type": ["application/grpc*"] } },

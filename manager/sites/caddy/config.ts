@@ -1,4 +1,7 @@
-/** Caddy's JSON for the swarm's sites. All text of users in it has been accepted by contract/sites/site-option.ts or ../passwords.ts. */
+/**
+ * Builds Caddy's JSON configuration. All user-supplied text in it has been validated by contract/sites/site-option.ts
+ * or ../passwords.ts.
+ */
 import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
@@ -13,19 +16,19 @@ import { hiddenVisitorRoutes, redirectRoutes, trustOf } from "./front.ts";
 import { checkRoutes } from "./service-check.ts";
 import { routeOf } from "./site-route.ts";
 
-/** What holds for all sites. */
+/** The settings that apply to all sites. */
 export interface Settings {
-  /** Of the ACME account's key. */
+  /** The thumbprint of the ACME account's key. */
   readonly thumbprint: string;
-  /** Without it, the services of protected sites cannot be checked. */
+  /** The ACME account's private key. Without it, the services of protected sites cannot be checked. */
   readonly accountKey?: string;
   readonly spec: ProxySpec;
 }
 
-/** Where Caddy serves those files to itself. Only its own container can reach that. */
+/** The address at which Caddy serves the certificate files to itself. Only its own container can reach it. */
 const CERTIFICATES_ADDRESS = "127.0.0.1:2020";
 
-/** Finds the file for the name in a handshake, which clients may send in any case. */
+/** The route that serves the certificate file for a handshake's server name, ignoring case, or else the temporary certificate. */
 function certificateRoute(names: readonly string[]): object {
   const choice = {
     handler: "map",
@@ -48,7 +51,10 @@ function certificateRoute(names: readonly string[]): object {
   return { handle: [choice, ...own, { handler: "rewrite", uri: "/{spare_name}" }, file] };
 }
 
-/** A wildcard that is down does not answer for the other paths of a name that is served. */
+/**
+ * The 503 page for the hosts of removed services. Served names are excluded, so that a removed wildcard does not
+ * answer for their unknown paths.
+ */
 function downRoutes(down: readonly DownHost[], served: readonly string[]): readonly object[] {
   const match = [{ host: down.map(({ name }) => name), not: [{ host: served }] }];
   return down.length > 0 ? [{ match, handle: DOWN_PAGE, terminal: true }] : [];

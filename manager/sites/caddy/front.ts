@@ -1,4 +1,4 @@
-/** What Caddy takes from a CDN or balancer in front of it. */
+/** How Caddy treats a CDN or load balancer in front of it: which forwarded addresses and schemes it trusts. */
 import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
 import type { Host } from "../site-lookup.ts";
@@ -10,12 +10,12 @@ const SCHEME = "X-Forwarded-Proto";
 const HEADER_WAIT = "5s";
 
 /**
- * The settings of a server. A proxy adds its client to the right of `X-Forwarded-For`, and what stands further left may be that
- * client's invention. So the strict mode takes the last address that is not a trusted proxy's.
+ * A server's settings for trusted proxies. Each proxy appends its client to `X-Forwarded-For`, and entries further
+ * left may be forged by that client. So strict mode takes the rightmost address that is not a trusted proxy's.
  */
 export function trustOf({ trustedProxies: ranges, acceptsProxyProtocol }: ProxySpec): object {
   if (ranges.length === 0) return {};
-  // The header is optional for everybody. A stranger that sends one is refused, so that a missing range is noticed.
+  // The PROXY protocol header is optional. An untrusted peer that sends one is refused, so that a missing range is noticed.
   const header = {
     wrapper: "proxy_protocol",
     allow: ranges,
@@ -31,18 +31,21 @@ export function trustOf({ trustedProxies: ranges, acceptsProxyProtocol }: ProxyS
 }
 
 /**
- * The headers of a request to a service. Caddy would pass on all that a trusted proxy has sent, and with it what that proxy has
- * passed on from a visitor.
+ * The forwarding headers of a request to a service. They are overwritten, because Caddy would pass on all that a
+ * trusted proxy sent, including values that a visitor forged.
  */
 export const FORWARDED_HEADERS = {
   "X-Forwarded-For": ["{http.vars.client_ip}"],
   "X-Forwarded-Host": ["{http.request.hostport}"],
 } as const;
 
-/** Matches a request whose client is still a trusted proxy, which has therefore not named its visitor. */
+/**
+ * Matches a request whose client address is that of a trusted proxy, which means that the proxy did not forward the
+ * visitor's address.
+ */
 export const HIDDEN_VISITOR = { vars: { hidden_visitor: ["yes"] } } as const;
 
-/** Marks those requests, so that no site has to repeat the ranges. */
+/** Sets the variable that {@link HIDDEN_VISITOR} matches, so that no site has to repeat the trusted ranges. */
 export function hiddenVisitorRoutes({ trustedProxies: ranges }: ProxySpec): readonly object[] {
   const handle = [{ handler: "vars", hidden_visitor: "yes" }];
   return ranges.length === 0 ? [] : [{ match: [{ client_ip: { ranges } }], handle }];
@@ -59,13 +62,13 @@ export function redirectRoutes(
   if (ranges.length === 0) return [{ match: [{ host }], ...redirected }];
   const isTrusted = { remote_ip: { ranges } };
   const says = (scheme: string): object => ({ header: { [SCHEME]: [scheme] } });
-  // A proxy may add its own header to the visitor's.
+  // A proxy may add its header without removing the visitor's, so no value may say `http`.
   const isSecure = { ...isTrusted, ...says("https"), not: [says("http")] };
   const others = { match: [{ host, not: [isSecure] }], ...redirected };
   const fronted = hosts.filter(({ leavesTls }) => leavesTls).map(({ name }) => name);
   if (fronted.length === 0) return [others];
-  // Many proxies name no scheme unless they are told to. For these sites the user has named it.
-  // A wildcard among them does not speak for a name that has a site of its own.
+  // Many proxies send no `X-Forwarded-Proto` by default. For sites with `skep.https.tls=front`, a missing header means HTTPS.
+  // A wildcard with that option does not apply to names that have sites of their own.
   const own = hosts.flatMap(({ name, leavesTls }) =>
     leavesTls || isWildcardName(name) ? [] : name,
   );

@@ -1,10 +1,13 @@
-/** The routes that keep visitors out of a site. They come before all that answers for it. */
+/** The routes that enforce a site's password and IP allowlist. They precede every handler that answers for the site. */
 import { accountsIn, type Account } from "../passwords.ts";
 import type { Guard } from "../site-lookup.ts";
 import { LOCKED_PAGE } from "./pages.ts";
 import { rangeRoutes } from "./ranges.ts";
 
-/** A pattern for how the Base64 of `name:PASSWORD` begins. Its last digit may hold bits of the password too. */
+/**
+ * A pattern for the start of the Base64 of `name:PASSWORD`. The last digit may include bits of the password, so it is
+ * a character class.
+ */
 function encodedStart(name: string): string {
   const start = Buffer.from(`${name}:`);
   const whole = Math.floor((start.length * 8) / 6);
@@ -26,7 +29,8 @@ function loginOf(accounts: readonly Account[]): readonly object[] {
     hash_cache: {},
   };
   return [
-    // For an unknown user, Caddy would compute a hash that takes a second of all sites' processor.
+    // Unknown users are filtered out first: for each, Caddy would compute a dummy hash that takes a second of the CPU
+    // that all sites share.
     { handler: "headers", request: { replace: { Authorization: [onlyKnown] } } },
     { handler: "authentication", providers: { http_basic: basic } },
     // The service could log the password, or take it for one of its own.
@@ -34,7 +38,7 @@ function loginOf(accounts: readonly Account[]): readonly object[] {
   ];
 }
 
-/** The same accounts serve all sites of a service, at every event. */
+/** Caches the login handlers, which all sites of a service need each time the configuration is rebuilt. */
 const logins = new WeakMap<readonly Account[], readonly object[]>();
 
 function knownLoginOf(accounts: readonly Account[]): readonly object[] {
@@ -43,7 +47,7 @@ function knownLoginOf(accounts: readonly Account[]): readonly object[] {
   return login;
 }
 
-/** A CDN would give what it has cached to anybody. The service's own directives stay beside this one. */
+/** Marks responses as private, because a CDN would serve cached ones to anybody. The service's own directives are kept. */
 const NOT_SHARED = {
   handle: [{ handler: "headers", response: { add: { "Cache-Control": ["private"] } } }],
 } as const;

@@ -1,4 +1,7 @@
-/** The proxy's own pages. They have no text of users. What a service answers, an error too, passes unchanged. */
+/**
+ * The proxy's own error pages, which contain no user-supplied text. A service's responses, including its errors, pass
+ * unchanged.
+ */
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { closedFileOf, maintenanceFileOf } from "../closed-sites.ts";
 import type { Route } from "../site-lookup.ts";
@@ -26,7 +29,7 @@ function ifFile(name: string, handle: readonly object[]): object {
   return { match: [{ file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } }], handle };
 }
 
-/** Answers for a site that is closed, and otherwise leaves the request to the next handler. */
+/** Shows the maintenance or 503 page if the site's marker file exists (../closed-sites.ts). Otherwise the next handler runs. */
 export function closedPages(route: Route): object {
   const routes = [ifFile(maintenanceFileOf(route), MAINTENANCE_PAGE), { handle: DOWN_PAGE }];
   const closed = ifFile(closedFileOf(route), [{ handler: "subroute", routes }]);

@@ -1,4 +1,4 @@
-/** The connections that Caddy keeps to a service's tasks (docs/decisions/0036-sites.md). */
+/** Caddy's pool of keep-alive connections to a service's tasks (docs/decisions/0036-sites.md). */
 import type { Route } from "../site-lookup.ts";
 import { unpooledFileOf } from "../unpooled-sites.ts";
 import { affinityOf } from "./affinity.ts";
@@ -6,14 +6,14 @@ import { tasksOf } from "./tasks.ts";
 import { hasFile, KEEPS_STREAMS, reverseProxy, speaking, speaksH2c } from "./upstream.ts";
 
 /**
- * If a kept connection breaks, Go repeats these requests at the same address, so they outlast a server that closes one just then.
- * A POST would be lost, or with the header `Idempotency-Key` be repeated.
+ * The requests that may use the pool. If a pooled connection breaks, Go retries them at the same address, so they
+ * survive a server that closes an idle connection. A POST would be lost, or be sent twice if it has `Idempotency-Key`.
  */
 const REPEATABLE = { method: ["GET", "HEAD"], header: { "Content-Length": null } } as const;
 
 /**
- * Caddy closes an idle connection before common servers do, and within `PROXY_LAG_MS`, so that none is left when a task is told to
- * stop. It soon counts a silent task as failed, so that few requests are bound to one whose node is down.
+ * The idle timeout is below that of common servers and below `PROXY_LAG_MS`, so that no connection is left when a task
+ * is told to stop. The dial timeout is short, so that few requests wait for a task whose node is down.
  */
 const CONNECTIONS = { keep_alive: { idle_timeout: "500ms" }, dial_timeout: "500ms" } as const;
 
@@ -32,11 +32,13 @@ const failedWith = (pattern: string): object => ({
 });
 
 /**
- * Sends a repeatable request to a task's own address: through the virtual one, Go would repeat it at another task. Other requests go
- * on to the next handler, and so do those for which there is no task to choose.
+ * The handlers that send a repeatable request through the pool. They use a task's own address, since a retry through
+ * the virtual address could reach another task. Other requests, and those for which no task is listed, go to the next
+ * handler.
  */
 export function poolOf(route: Route): readonly object[] {
-  // With affinity, avoiding a task would move its visitors. Caddy 2.8 ignores `keep_alive` for h2c, which is mostly gRPC's POSTs.
+  // No pool with affinity, where avoiding a failed task would move its visitors. None for h2c either: Caddy 2.8
+  // ignores `keep_alive` there, and most such requests are gRPC POSTs.
   if (affinityOf(route) || speaksH2c(route)) return [];
   const kept = {
     handler: "reverse_proxy",
@@ -46,7 +48,8 @@ export function poolOf(route: Route): readonly object[] {
     health_checks: { passive: { fail_duration: AVOID } },
     ...KEEPS_STREAMS,
   };
-  // Go also connects again after a request has crashed its task, and Caddy then reports only the refusal. So no other task may get it.
+  // After a dial error, retry only the same task. Go also redials after a request has crashed its task, and Caddy
+  // reports only the refusal, so the request could crash other tasks too.
   const sameTask = {
     ...reverseProxy(route),
     upstreams: [{ dial: "{http.reverse_proxy.upstream.hostport}" }],

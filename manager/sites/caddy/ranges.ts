@@ -1,12 +1,15 @@
-/** The routes that admit only some addresses, and that tell the leader's test request whose address they have judged. */
+/**
+ * The routes that enforce a site's IP allowlist. For the leader's site check, they add headers that say which address
+ * the allowlist was applied to.
+ */
 import { USER_AGENT } from "../web.ts";
 import { answer } from "./answers.ts";
 import { HIDDEN_VISITOR } from "./front.ts";
 
-/** Set if the client is a proxy that is not trusted. */
+/** A response header, set if the client address belongs to a proxy that is not trusted. */
 export const UNTRUSTED_HEADER = "Skep-Untrusted";
 
-/** Set if no proxy has named a visitor: the peer's address, a space, and its port. */
+/** A response header, set if the request has no `X-Forwarded-For`. Its value is the peer's address, a space, and its port. */
 export const PEER_HEADER = "Skep-Peer";
 
 const FORWARDED = "X-Forwarded-For";
@@ -32,7 +35,10 @@ const FORWARDED_BY_STRANGER = {
   handle: UNTRUSTED,
 } as const;
 
-/** The first of several entries is the leader. If Caddy takes another for the client, that is a proxy which it does not trust. */
+/**
+ * In a site check, the first entry of `X-Forwarded-For` is the leader. If Caddy takes a later entry as the client,
+ * that entry is an untrusted proxy.
+ */
 const STRANGER_IN_CHAIN = {
   match: [{ header_regexp: { [FORWARDED]: { name: "first", pattern: "^([0-9.]+|[0-9a-f:]+)," } } }],
   handle: subroute({
@@ -41,7 +47,10 @@ const STRANGER_IN_CHAIN = {
   }),
 } as const;
 
-/** The test request has no `X-Forwarded-For` of its own. */
+/**
+ * Adds the diagnostic headers for a site check. The leader sends no `X-Forwarded-For`, so any entry comes from a proxy
+ * in front.
+ */
 const FOR_THE_LEADER = {
   match: [{ header: { "User-Agent": [USER_AGENT] } }],
   handle: subroute(NOT_FORWARDED, FORWARDED_BY_STRANGER, STRANGER_IN_CHAIN),
@@ -52,7 +61,10 @@ function refusal(kind: string, text: string): readonly object[] {
   return answer(403, { headers: { "Skep-Proxy": [kind] }, body });
 }
 
-/** A range that has a balancer's own address would otherwise admit all its visitors. */
+/**
+ * Refuses requests whose visitor address is unknown. Otherwise a range that includes a load balancer's address would
+ * admit all its visitors.
+ */
 const NOT_HIDDEN = {
   match: [HIDDEN_VISITOR],
   handle: refusal(

@@ -15,7 +15,10 @@ function redirectWith(host: string, port: string, suffix: string): readonly obje
   return [choice, ...redirect(`${host}{port_suffix}`)];
 }
 
-/** A visitor of the published port for HTTP goes on to that for HTTPS. Any other has come through a router or another server. */
+/**
+ * Redirects to HTTPS. A request to the published HTTP port goes to the published HTTPS port. One to another port came
+ * through a router or another server, and goes to port 443.
+ */
 export function redirectToHttps(spec: ProxySpec): readonly object[] {
   const { http, https } = portsOf(spec);
   const host = "{http.request.host}";
@@ -23,7 +26,7 @@ export function redirectToHttps(spec: ProxySpec): readonly object[] {
   return redirectWith(host, http === HTTP_PORT ? `(:${http})?` : `:${http}`, `:${https}`);
 }
 
-/** To another name, at the port that the visitor has called. */
+/** Redirects to another name, at the port that the visitor has called. */
 export function redirectToName(name: string): readonly object[] {
   return redirectWith(name, "(:[0-9]+)", "$1");
 }

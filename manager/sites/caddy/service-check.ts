@@ -1,6 +1,7 @@
 /**
- * How the leader learns whether the service behind a password or ranges answers. Even with the key, a caller gets nothing of the
- * answer, and chooses nothing of the request but the body of a gRPC call, whose method no service has.
+ * The route through which the leader checks whether the service of a protected site answers. Even with the key, a
+ * caller sees nothing of the response, and controls nothing of the request except the body of a gRPC call to a method
+ * that no service has.
  */
 import { createHmac } from "node:crypto";
 import { HttpsProtocol, type Site } from "../../../proto/generated.ts";
@@ -12,29 +13,39 @@ import { isLocked } from "./guard.ts";
 import { closedPages, DOWN_PAGE, FAILED_PAGE, LOCKED_PAGE } from "./pages.ts";
 import { reverseProxy } from "./upstream.ts";
 
-/** No token has a slash. */
+/** This cannot collide with a token below `PROOF_PATH`, since tokens have no slash. */
 export const CHECK_PATH = `${PROOF_PATH}service/check`;
 export const CHECK_HEADER = "Skep-Check";
 
-/** Some gRPC servers break off any other request. They all answer that they do not have this method. */
+/**
+ * The method with which gRPC services are checked. Some gRPC servers abort any other kind of request, but all answer
+ * that they lack this method.
+ */
 export const GRPC_METHOD = "/skep.Site/Check";
 export const GRPC_HEADERS = { "Content-Type": "application/grpc", TE: "trailers" } as const;
 
-/** A server without TLS may wait for the end of a line. */
+/** The limit for the TLS handshake, since a server without TLS may wait for ever for the end of a line. */
 const TLS_WAIT = "3s";
 
 const ANSWERED = answer(200, { headers: { "Skep-Proxy": ["answered"] } });
 
-export const needsCheck = ({ guard, port }: Route): boolean => guard !== undefined && port !== 0;
+export const needsServiceCheck = ({ guard, port }: Route): boolean =>
+  guard !== undefined && port !== 0;
 
-/** It follows from the account's private key, so that a new leader causes no reload. */
+/**
+ * The key that authorizes a site's check. It is derived from the ACME account's private key, so that every leader
+ * writes the same configuration.
+ */
 export function checkKeyOf(accountKey: string, { name, path }: Site): string {
   return createHmac("sha256", accountKey).update(`check ${name}${path}`).digest("hex");
 }
 
 const always = (handle: readonly object[]): object => ({ routes: [{ handle }] });
 
-/** Many servers for TLS refuse plain HTTP with status 400. Caddy cannot read their reason, so it tries TLS. */
+/**
+ * Detects a service that expects TLS. Many such servers refuse plain HTTP with status 400, and Caddy cannot read the
+ * body, so it retries with TLS.
+ */
 function ifSpeaksTls(route: Route, rewrite: object): object {
   const attempt = {
     ...reverseProxy(route),
@@ -65,9 +76,9 @@ function handlersOf(route: Route): readonly object[] {
   const refusals = protocol === HttpsProtocol.HTTP ? [ifSpeaksTls(route, rewrite)] : [];
   return [
     closedPages(route),
-    // The star takes the host too, and a service may drop requests for a name that it does not know.
+    // Deleting `*` removes `Host` too. It is set again, because a service may drop requests for an unknown name.
     { handler: "headers", request: { delete: ["*"], set: { Host: ["{http.request.hostport}"] } } },
-    // Caddy passes early hints on before it looks at `handle_response`.
+    // The headers of 1xx responses are removed here, because Caddy forwards early hints before it applies `handle_response`.
     {
       handler: "headers",
       request: { set },
@@ -77,10 +88,10 @@ function handlersOf(route: Route): readonly object[] {
   ];
 }
 
-/** They come before the sites' routes. Without protected sites there are none. */
+/** The check routes of all protected sites. They must precede the sites' own routes. */
 export function checkRoutes(hosts: readonly Host[], accountKey: string): readonly object[] {
   const checks = hosts
-    .flatMap(({ routes }) => routes.filter(needsCheck))
+    .flatMap(({ routes }) => routes.filter(needsServiceCheck))
     .map((route) => ({
       match: [{ host: [route.name], header: { [CHECK_HEADER]: [checkKeyOf(accountKey, route)] } }],
       handle: handlersOf(route),

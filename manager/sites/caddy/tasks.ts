@@ -1,9 +1,12 @@
-/** How Caddy learns the tasks of a service without a reload: it asks its node's name server, which repeats them by their turns. */
+/**
+ * How Caddy learns a service's tasks without a reload: it queries its node's DNS server, which lists each task in
+ * proportion to its weight.
+ */
 import type { Route } from "../site-lookup.ts";
 
 /**
- * Where a task reaches that server. Caddy makes one lookup at a time for all sites. While the server restarts, a query over UDP
- * would hold them all up for five seconds, whereas a connection is refused at once.
+ * The address of the node's DNS server inside a task. Caddy makes one lookup at a time for all sites, so TCP is used:
+ * while the server restarts, a UDP query would block them all for five seconds, but a connection is refused at once.
  */
 export const NAME_SERVER = "tcp/127.0.0.11:53";
 

@@ -1,7 +1,7 @@
-/** How Caddy passes a request to a service on a connection of its own. Those in `pool.ts` share theirs. */
+/** How Caddy passes a request to a service on a new connection. `pool.ts` handles the requests that reuse connections. */
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { HttpsProtocol } from "../../../proto/generated.ts";
-import { holdFileOf } from "../held-requests.ts";
+import { queueFileOf } from "../queued-requests.ts";
 import type { Route } from "../site-lookup.ts";
 import { affinityOf, type Affinity } from "./affinity.ts";
 import { FORWARDED_HEADERS } from "./front.ts";
@@ -14,22 +14,23 @@ const NO_REQUEST = { not: [{}] } as const;
 /** How long a request waits for a replica that accepts its connection. */
 const WAIT = "10s";
 
-/** The same during the gap of an update, in which a program uses its grace period, and another starts. */
-const HOLD = "60s";
+/** How long a request is queued during the gap of an update, while the old task uses its grace period and the new one starts. */
+const QUEUE_WAIT = "60s";
 
 /**
- * Over HTTP/1.1, Caddy drops the rest of an upload when the service begins to answer. So it first reads a body that announces less
- * than a million bytes, which is about what a connection may hold in headers anyway. `enable_full_duplex` is no alternative: with it,
- * a body that the service does not read can crash Caddy (golang/go#68560).
+ * Matches small HTTP/1.1 uploads, which are buffered first, because Caddy drops the rest of an upload when the service
+ * begins to answer. The limit of a million bytes is about what a connection may hold in headers anyway.
+ * `enable_full_duplex` is no alternative: with it, a body that the service does not read can crash Caddy
+ * (golang/go#68560).
  */
 const SMALL_UPLOAD = {
-  // The double negation leaves `file` free for a second file that must exist too.
+  // The double negation leaves the matcher's only `file` key free for the queue's marker file.
   not: [{ protocol: "http/2+" }, { not: [hasFile(MAY_BUFFER_FILE)] }],
   header_regexp: { "Content-Length": { pattern: "^[1-9][0-9]{0,5}$" } },
 } as const;
 const READ_FIRST = { request_buffers: 1 << 20 } as const;
 
-/** Otherwise a new site would close the WebSockets of all others. */
+/** Keeps streams open across reloads. Otherwise adding a site would close the WebSockets of all others. */
 export const KEEPS_STREAMS = { stream_close_delay: "720h" } as const;
 
 const NEW_CONNECTIONS = { keep_alive: { enabled: false } } as const;
@@ -45,8 +46,8 @@ function setting(more: object = {}): object {
 }
 
 /**
- * The part of `reverse_proxy` that speaks the service's protocol.
- * @param connections more settings of its transport
+ * The transport and headers of `reverse_proxy` for the service's protocol.
+ * @param connections further settings of the transport
  */
 export function speaking(route: Route, connections: object): object {
   const transport = { protocol: "http", ...connections };
@@ -57,7 +58,8 @@ export function speaking(route: Route, connections: object): object {
       headers: setting({ Connection: ["close"] }),
     };
   if (protocolOf(route) !== HttpsProtocol.HTTPS) return { transport, headers: setting() };
-  // A task has no name that a CA would sign. The overlay decides who answers, as it does for plain HTTP.
+  // No CA would sign a task's name, so the certificate is not verified. As with plain HTTP, the overlay network
+  // decides who answers.
   const tls = { insecure_skip_verify: true, server_name: route.name.replace(/^\*[.]/, "") };
   // With TLS, Caddy 2.11 would replace the visitor's Host with the service's address.
   return {
@@ -66,7 +68,7 @@ export function speaking(route: Route, connections: object): object {
   };
 }
 
-/** Each request has a new connection, which the overlay passes to the task whose turn it is. */
+/** The `reverse_proxy` handler that opens a new connection for each request, so that the overlay balances every request. */
 export function reverseProxy(route: Route, duration = WAIT, affinity?: Affinity): object {
   return {
     handler: "reverse_proxy",
@@ -95,10 +97,10 @@ export function hasFile(name: string): object {
 }
 
 export function upstreamOf(route: Route): readonly object[] {
-  const held = hasFile(holdFileOf(route.address));
+  const queued = hasFile(queueFileOf(route.address));
   const routes = [
-    { match: [{ ...held, ...SMALL_UPLOAD }], handle: proxyTo(route, HOLD, READ_FIRST) },
-    { match: [held], handle: proxyTo(route, HOLD) },
+    { match: [{ ...queued, ...SMALL_UPLOAD }], handle: proxyTo(route, QUEUE_WAIT, READ_FIRST) },
+    { match: [queued], handle: proxyTo(route, QUEUE_WAIT) },
     { match: [SMALL_UPLOAD], handle: proxyTo(route, WAIT, READ_FIRST) },
     { handle: proxyTo(route, WAIT) },
   ];

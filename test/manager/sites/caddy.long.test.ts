@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MAY_BUFFER_FILE } from "../../../manager/sites/caddy/version.ts";
-import { holdFileOf } from "../../../manager/sites/held-requests.ts";
+import { queueFileOf } from "../../../manager/sites/queued-requests.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
 import { serveTaskNames, type TaskNames } from "../../fakes/task-names.ts";
@@ -18,11 +18,11 @@ import { configFor } from "./one-site.ts";
 const CADDY = process.env["SKEP_CADDY"] ?? "";
 const EXAMPLE = join(import.meta.dirname, "../../../contrib/stacks/Caddyfile");
 
-const HOLD_FILE = holdFileOf("127.0.0.1");
+const HOLD_FILE = queueFileOf("127.0.0.1");
 
 /**
  * By the names of their files. All are changed to serve plain HTTP on loopback, and to log each attempt. With held.json, requests
- * wait only because of the file that holds them.
+ * wait only because of the marker file that queues them.
  */
 const CONFIGS = {
   "swarm.json": (port: number, servicePort: number, waitS = 10): string => {
@@ -167,7 +167,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       });
 
     for (const method of ["GET", "POST"])
-      it(`holds a ${method} until the service accepts connections`, async () => {
+      it(`queues a ${method} until the service accepts connections`, async () => {
         const answer = fetch(url, { method, body: method === "POST" ? "row" : null });
         await logged("connection refused");
         await listen();

@@ -5,7 +5,7 @@ import https from "node:https";
 import net, { type AddressInfo, type Server } from "node:net";
 import { systemClock as clock } from "../../../lib/clock.ts";
 import { checkKeyOf } from "../../../manager/sites/caddy/service-check.ts";
-import { Visit } from "../../../manager/sites/visits/visit.ts";
+import { SiteCheck } from "../../../manager/sites/checks/site-check.ts";
 import { systemWeb } from "../../../manager/sites/web.ts";
 import { skipWhere } from "../../skip-where.ts";
 import {
@@ -52,7 +52,7 @@ function ending({ namesClient = true, cdn = "" } = {}): Front {
     });
 }
 
-describe("the leader's visit of a site with ranges, in real Caddy", function () {
+describe("the leader's check of a site with ranges, in real Caddy", function () {
   this.timeout(30_000);
   before(function () {
     skipWhere(this, MISSING_CADDY);
@@ -88,7 +88,7 @@ describe("the leader's visit of a site with ranges, in real Caddy", function () 
         mayFollow: () => false,
       };
       const web = { ...systemWeb, resolve: async () => [LEADER] };
-      const visit = new Visit(plan, { web, clock }, new AbortController().signal);
+      const visit = new SiteCheck(plan, { web, clock }, new AbortController().signal);
       const { problem, isBroken } = await visit.run();
       return [problem?.code, isBroken];
     } finally {

@@ -62,7 +62,7 @@ const login = (user: string, password: string) => ({
   }
 
   /** A hand-over of the service's site, which it had with `options`. */
-  async function source(site: string, options: Fields<Https>) {
+  async function handoverOf(site: string, options: Fields<Https>) {
     const { id, spec, endpoint } = await service(`old ${site}`, site, options);
     const passages = [make("Passage", { entrance: "site", site: spec!.https!.sites[0]! })];
     return make("Handover", {
@@ -92,7 +92,10 @@ const login = (user: string, password: string) => ({
       await service("exact", "exact.wild.test/api", LOCKED),
       await service("receiver", "moving.test"),
     ];
-    const handovers = [await source("moving.test", LOCKED), await source("orphan.test", LOCKED)];
+    const handovers = [
+      await handoverOf("moving.test", LOCKED),
+      await handoverOf("orphan.test", LOCKED),
+    ];
     const users = make("Secret", {
       id: "users",
       spec: make("SecretSpec", { data: Buffer.from(SECRET) }),

@@ -23,9 +23,9 @@ describe("the command that updates a proxy", () => {
     hosts: ReturnType<typeof host>[],
     before = {},
     cutAt = Infinity,
-    holds: string[] = [],
+    markers: string[] = [],
   ) {
-    const wanted = { hosts, holds, digests: {}, config: '{"apps":{}}' };
+    const wanted = { hosts, markers, digests: {}, config: '{"apps":{}}' };
     const env = { PATH: `${directory}:/usr/bin:/bin` };
     const results = inputsOf(wanted, before).map((text) =>
       spawnSync("sh", ["-c", SCRIPT, "sh", join(directory, "files")], {
@@ -81,7 +81,7 @@ describe("the command that updates a proxy", () => {
   });
 
   it("sends the temporary certificate once, and keeps it", () => {
-    const wanted = { hosts: [], holds: [], digests: {}, config: "{}", temporary: "T\n" };
+    const wanted = { hosts: [], markers: [], digests: {}, config: "{}", temporary: "T\n" };
     assert.deepEqual(inputsOf(wanted, {}), ["temporary@\ntemporary@ T\\n\n\n{}"]);
     assert.deepEqual(inputsOf(wanted, { "temporary@": "temporary@" }), ["temporary@\n\n{}"]);
   });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { holdFilesOf } from "../../../manager/sites/held-requests.ts";
+import { queueFilesOf } from "../../../manager/sites/queued-requests.ts";
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -32,7 +32,7 @@ function filesFor(
   const view = { task: { by: () => tasks }, node: { get: () => node } } as unknown as StoreView;
   const routes = [{ name: "a.test", path: "", port: 80, address: "10.0.0.2", service }];
   const host = { name: "a.test", routes, certificate: undefined, isOwn: false, digest: "" };
-  return holdFilesOf(view, [host, host]);
+  return queueFilesOf(view, [host, host]);
 }
 
 describe("the requests for a service", () => {

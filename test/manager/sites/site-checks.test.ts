@@ -7,7 +7,7 @@ import { siteStates } from "../../../manager/control/sites/site-states.ts";
 import { PROOF_PATH, thumbprintOf } from "../../../manager/sites/caddy/challenge.ts";
 import { CHECK_HEADER, CHECK_PATH } from "../../../manager/sites/caddy/service-check.ts";
 import { hostsOf, proxyOf } from "../../../manager/sites/site-lookup.ts";
-import { runVisits } from "../../../manager/sites/visits/visits.ts";
+import { runSiteChecks } from "../../../manager/sites/checks/check-loop.ts";
 import type { Web, WebReply, WebRequest } from "../../../manager/sites/web.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { withSiteParts } from "../../../model/sites.ts";
@@ -73,7 +73,7 @@ describe("the leader's visits of sites", () => {
   async function lead(nodeId = "n"): Promise<void> {
     const life = new AbortController();
     const modules = { store, clock, random, log: silentLog, nodeId, web };
-    const running = runVisits(modules, life.signal).catch((error) => {
+    const running = runSiteChecks(modules, life.signal).catch((error) => {
       if (!life.signal.aborted) throw error;
     });
     endLeadership = () => (life.abort(), running);

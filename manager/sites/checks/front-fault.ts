@@ -1,4 +1,7 @@
-/** Whether a site's ranges were applied to a server in front instead of the leader. `../caddy/ranges.ts` sets the headers. */
+/**
+ * Detects that a site's IP allowlist sees the address of a server in front, instead of the visitor's. It reads the
+ * headers that `../caddy/ranges.ts` adds for the leader's site check.
+ */
 import { BlockList, isIPv6 } from "node:net";
 import { make } from "../../../proto/codec.ts";
 import type { SiteVisit } from "../../../proto/generated.ts";
@@ -19,7 +22,7 @@ function fault(text: string, isBroken: boolean): FrontFault {
   return { problem: make("SiteProblem", { code: "site-visitors-unknown", text }), isBroken };
 }
 
-/** For a site with ranges behind a server that keeps the leader out, while no proxy in front is trusted. */
+/** The fault of a site with an allowlist if a server in front refuses the leader's request, while the swarm trusts no proxy. */
 export function untrustedGuardFault(site: string): FrontFault {
   return fault(
     `the ranges of ${site} treat all visitors alike, because they have the address of a server in front that is not a trusted proxy`,
@@ -28,8 +31,9 @@ export function untrustedGuardFault(site: string): FrontFault {
 }
 
 /**
- * A balancer that forwards TCP opens a connection of its own, so Caddy sees another source port than the leader has used. Most
- * routers keep the port. A gateway for outgoing traffic may not, but its address is public, and is not the one that was called.
+ * The fault that a site check's reply shows, if any. A TCP load balancer opens its own connection, so Caddy sees
+ * another source port than the leader used. Most routers keep the port. An outbound NAT gateway may not, but its
+ * address is public and differs from the called one.
  * @param called the address from DNS
  */
 export function frontFaultOf(
@@ -39,7 +43,7 @@ export function frontFaultOf(
 ): FrontFault | undefined {
   const [peer = "", port] = String(headers[PEER_HEADER.toLowerCase()] ?? "").split(" ");
   const isRelayed = port !== undefined && Number(port) !== localPort;
-  // A leader inside a trusted range gets this refusal too, which is no fault.
+  // A leader whose own address is in a trusted range gets this refusal too, which is no fault.
   if (headers["skep-proxy"] === "hidden")
     return isRelayed
       ? fault(
@@ -56,7 +60,7 @@ export function frontFaultOf(
     );
   if (!isRelayed || !(peer === called || PRIVATE.check(peer, isIPv6(peer) ? "ipv6" : "ipv4")))
     return undefined;
-  // Only a warning, since a router may have relayed the leader's call alone.
+  // Only a warning, since a router may relay the leader's request but not those of visitors.
   return fault(
     `the ranges of ${site} probably ${effect}, because a server in front relays connections without the visitors' addresses`,
     false,

@@ -12,7 +12,7 @@ import {
   checkKeyOf,
 } from "../../../manager/sites/caddy/service-check.ts";
 import { nameCaller } from "../../../manager/sites/name-check.ts";
-import { Visit } from "../../../manager/sites/visits/visit.ts";
+import { SiteCheck } from "../../../manager/sites/checks/site-check.ts";
 import { systemWeb, type Web } from "../../../manager/sites/web.ts";
 import { make } from "../../../proto/codec.ts";
 import { HttpsProtocol } from "../../../proto/generated.ts";
@@ -90,7 +90,11 @@ describe("calls of the leader to real Caddy", function () {
       silent: [],
       mayFollow: (name: string) => name === NAME,
     };
-    const { problem, isBroken } = await new Visit(plan, { web: webAt(ports), clock }, signal).run();
+    const { problem, isBroken } = await new SiteCheck(
+      plan,
+      { web: webAt(ports), clock },
+      signal,
+    ).run();
     return [problem?.code, isBroken];
   }
   const WELL = [undefined, false];

@@ -1,6 +1,7 @@
 /**
- * For which services the proxies hold requests longer. That changes with the state of tasks, and must not reload Caddy, so each
- * proxy has a file for such a service, and looks for it with every request.
+ * The services whose requests the proxies queue during the gap of an update. The set changes with the state of tasks
+ * and must not reload Caddy, so each proxy has a marker file for such a service, which Caddy looks for on every
+ * request.
  */
 import { hasImplicitVolumes } from "../../model/data/image-volumes.ts";
 import { serves } from "../../model/task-state.ts";
@@ -9,12 +10,13 @@ import { UpdateConfigOrder, type Service } from "../../proto/generated.ts";
 import type { Host } from "./site-lookup.ts";
 import type { StoreView } from "../store/tables.ts";
 
-/** The file for the service at this virtual address. No site can have such a name. */
-export const holdFileOf = (address: string): string => `hold@${address}`;
+/** The marker file for the service at this virtual address. No site's certificate file can have such a name. */
+export const queueFileOf = (address: string): string => `hold@${address}`;
 
 /**
- * Whether a refused connection may be the gap of an update. That is already so while the service works, because the file has to be
- * there before the gap. One that is stopped, or is down without an update, gives its clients their error sooner.
+ * Whether a refused connection may be the gap of a `stop-first` update. True already while the service is healthy,
+ * because the marker file must exist before the gap. A service that is stopped, or down without an update, fails its
+ * clients sooner.
  */
 function mayBeInGap(view: StoreView, service: Service): boolean {
   const tasks = [...view.task.by("service", service.id)];
@@ -28,10 +30,10 @@ function mayBeInGap(view: StoreView, service: Service): boolean {
 }
 
 /** The files that each proxy should have now. */
-export function holdFilesOf(view: StoreView, hosts: readonly Host[]): readonly string[] {
+export function queueFilesOf(view: StoreView, hosts: readonly Host[]): readonly string[] {
   const routes = hosts.flatMap((host) => host.routes).filter(({ address }) => address !== "");
   const services = new Map(routes.map(({ address, service }) => [address, service]));
   return [...services].flatMap(([address, service]) =>
-    mayBeInGap(view, service) ? holdFileOf(address) : [],
+    mayBeInGap(view, service) ? queueFileOf(address) : [],
   );
 }

@@ -1,4 +1,4 @@
-/** Visits each site that is served, and stores the verdict when it changes. */
+/** Runs a site check, the leader's test request, for each site that is served, and stores the result when it changes. */
 import { isDeepStrictEqual } from "node:util";
 import { newId } from "../../../lib/ids.ts";
 import { Scope } from "../../../lib/scope.ts";
@@ -19,56 +19,65 @@ import { isAnswered, isLoaded, servingTasks } from "../serving.ts";
 import { hostsOf, proxyOf, type EnabledProxy, type Route } from "../site-lookup.ts";
 import type { Web } from "../web.ts";
 import {
-  awaitsVisit,
-  lastVisit,
-  needsVisits,
+  awaitsCheck,
+  lastCheck,
+  needsSiteChecks,
   releaseOf,
   routeDigest,
   stateOfName,
-} from "./visit-record.ts";
-import { Visit, type Entrance, type VisitPlan } from "./visit.ts";
+} from "./check-record.ts";
+import { SiteCheck, type ProxyAddress, type CheckPlan } from "./site-check.ts";
 
-/** How often a site is visited while all is well, while it is not, and while a deployment waits for a problem to be confirmed. */
-const VISIT_MS = 10 * 60_000;
-const REVISIT_MS = 15_000;
+/**
+ * The interval between two checks of a site: while it is healthy, while it has a problem, and while a deployment waits
+ * for a failure to be confirmed.
+ */
+const CHECK_MS = 10 * 60_000;
+const RECHECK_MS = 15_000;
 const CONFIRM_MS = 500;
 
 /** How long a proxy may still show its page for a stopped service after that has started. */
 const OPENING_MS = 10_000;
 
-/** A service that has just started can cause these problems, so they are stored only if they outlast that time. */
+/**
+ * A service that has just started can cause these problems, so they are stored only if they last longer than {@link
+ * OPENING_MS}.
+ */
 const OPENING_CODES: ReadonlySet<string> = new Set(["site-unanswered", "site-redirect-late"]);
 
-/** Visits that a deployment waits for have room beside the others. */
+/** Routine checks have a lower limit, which leaves room for the checks that a deployment waits for. */
 const ROUTINE_AT_ONCE_MAX = 8;
 const AT_ONCE_MAX = 24;
 
 const PROXIES_TRIED_MAX = 3;
 
-export interface VisitModules extends WithStore {
+export interface SiteCheckModules extends WithStore {
   readonly nodeId: string;
   readonly web: Web;
 }
 
-/** A problem that visits have found, and that is not stored yet. */
-interface Doubt {
-  /** It starts anew when they change. */
+/** A problem that a check has found, but that is not stored until another check confirms it. */
+interface UnconfirmedFailure {
+  /** The result of {@link circumstancesOf}. If that changes, the confirmation starts over. */
   readonly circumstances: string;
-  /** By the monotonic clock. */
+  /** When the problem was first seen, by the monotonic clock. */
   readonly sinceMs: number;
 }
 
-/** What this leader remembers of a site's last visit. */
+/** What this leader remembers of a site's last check. */
 interface Memory {
-  /** By the monotonic clock. */
+  /** When the check ended, by the monotonic clock. */
   readonly atMs: number;
   readonly proxies: string;
-  readonly doubt: Doubt | undefined;
+  readonly unconfirmed: UnconfirmedFailure | undefined;
 }
 
 const keyOf = ({ name, path }: Route): string => name + path;
 
-/** An update may fail a request whenever a task comes or goes. */
+/**
+ * Identifies the route, the release and, during an update, the serving tasks: a request may fail whenever a task
+ * starts or stops.
+ */
 function circumstancesOf(view: StoreView, route: Route): string {
   const service = view.service.get(route.service.id);
   const tasks = service && isUpdating(service) ? servingTasks(view, service.id) : [];
@@ -76,8 +85,12 @@ function circumstancesOf(view: StoreView, route: Route): string {
   return [routeDigest(route), service && releaseOf(service), ...ids].join();
 }
 
-/** The leader's own node is first, since no firewall stands in between. */
-function entrancesOf(view: StoreView, proxy: EnabledProxy, ownId: string): readonly Entrance[] {
+/** The addresses of some nodes that run a proxy. The leader's own node is first, since no firewall stands in between. */
+function proxyAddressesOf(
+  view: StoreView,
+  proxy: EnabledProxy,
+  ownId: string,
+): readonly ProxyAddress[] {
   const ports = portsOf(proxy.spec);
   const ids = [...new Set(servingTasks(view, proxy.serviceId).map(({ nodeId }) => nodeId))];
   return ids
@@ -87,10 +100,10 @@ function entrancesOf(view: StoreView, proxy: EnabledProxy, ownId: string): reado
     .map((address) => ({ address, ports }));
 }
 
-class Visits implements Controller {
+class SiteChecks implements Controller {
   readonly kinds = ["proxy", "service", "siteCertificate", "task", "node", "handover"] as const;
   readonly isolation: Isolation;
-  readonly #modules: VisitModules;
+  readonly #modules: SiteCheckModules;
   readonly #scope: Scope;
   readonly #busy = new Set<string>();
   readonly #memories = new Map<string, Memory>();
@@ -98,7 +111,7 @@ class Visits implements Controller {
   #dueAtMs = 0;
   #wake: () => void = () => {};
 
-  constructor(modules: VisitModules, scope: Scope) {
+  constructor(modules: SiteCheckModules, scope: Scope) {
     this.#modules = modules;
     this.#scope = scope;
     this.isolation = new Isolation({ loop: "visits", kind: "site" }, modules);
@@ -128,26 +141,26 @@ class Visits implements Controller {
     return this.#dueAtMs === Infinity ? undefined : this.#dueAtMs - nowMs;
   }
 
-  /** Returns the time until the next visit. */
+  /** Starts the checks that are due, and returns the time until the next one. */
   #startDue(): number {
     const { store, clock } = this.#modules;
     const { view } = store;
     const proxy = proxyOf(view);
     if (!proxy) return Infinity;
     const running = servingTasks(view, proxy.serviceId);
-    if (running.length === 0) return REVISIT_MS;
+    if (running.length === 0) return RECHECK_MS;
     // When a proxy comes or goes, or an admin changes a setting, any site may answer differently.
     const proxies = `${proxy.setAtMs} ${running.length}`;
-    let waitMs = VISIT_MS;
-    for (const route of this.#visitable(proxy)) {
+    let waitMs = CHECK_MS;
+    for (const route of this.#checkable(proxy)) {
       const key = keyOf(route);
       if (this.#busy.has(key) || this.isolation.has(key)) continue;
-      const last = lastVisit(view, route);
-      const isAwaited = awaitsVisit(route, last);
+      const last = lastCheck(view, route);
+      const isAwaited = awaitsCheck(route, last);
       const memory = this.#memories.get(key);
       const isKnown = memory?.proxies === proxies;
-      const routineMs = memory?.doubt || last?.problem ? REVISIT_MS : VISIT_MS;
-      const pauseMs = isAwaited ? (memory?.doubt ? CONFIRM_MS : 0) : routineMs;
+      const routineMs = memory?.unconfirmed || last?.problem ? RECHECK_MS : CHECK_MS;
+      const pauseMs = isAwaited ? (memory?.unconfirmed ? CONFIRM_MS : 0) : routineMs;
       const inMs = isKnown ? memory.atMs + pauseMs - clock.monotonic() : 0;
       if (inMs > 0) waitMs = Math.min(waitMs, inMs);
       else if (this.#busy.size < (isAwaited ? AT_ONCE_MAX : ROUTINE_AT_ONCE_MAX))
@@ -156,8 +169,11 @@ class Visits implements Controller {
     return waitMs;
   }
 
-  /** The one that has waited longest is first. Otherwise a few that do not answer would take every turn. */
-  #visitable(proxy: EnabledProxy): readonly Route[] {
+  /**
+   * The routes that can be checked, with the one that has waited longest first. Otherwise a few unresponsive sites
+   * would starve the rest.
+   */
+  #checkable(proxy: EnabledProxy): readonly Route[] {
     const { store, clock } = this.#modules;
     const hosts = hostsOf(store.view, proxy);
     const keys = new Set(hosts.flatMap((host) => host.routes.map(keyOf)));
@@ -165,7 +181,7 @@ class Visits implements Controller {
     const routes = hosts
       .filter((host) => isLoaded(proxy, host, clock.now()))
       .flatMap((host) => host.routes)
-      .filter((route) => needsVisits(route) && isAnswered(store.view, route.service));
+      .filter((route) => needsSiteChecks(route) && isAnswered(store.view, route.service));
     const turnOf = (route: Route): number => this.#memories.get(keyOf(route))?.atMs ?? -1;
     return routes.toSorted((a, b) => turnOf(a) - turnOf(b));
   }
@@ -175,8 +191,8 @@ class Visits implements Controller {
     this.#busy.add(key);
     this.#scope.run(async (signal) => {
       try {
-        const doubt = await this.#visit(route, proxy, signal);
-        this.#memories.set(key, { atMs: this.#modules.clock.monotonic(), proxies, doubt });
+        const unconfirmed = await this.#check(route, proxy, signal);
+        this.#memories.set(key, { atMs: this.#modules.clock.monotonic(), proxies, unconfirmed });
         this.isolation.passed(key);
       } catch (error) {
         signal.throwIfAborted();
@@ -188,21 +204,23 @@ class Visits implements Controller {
     });
   }
 
-  #planOf(route: Route, proxy: EnabledProxy, last: SiteVisit | undefined): VisitPlan {
+  #planOf(route: Route, proxy: EnabledProxy, last: SiteVisit | undefined): CheckPlan {
     const { store, random, nodeId } = this.#modules;
     const owner = ownerOf(route.service.spec);
-    // Visitors of such a site reach what is in front, whatever ports the proxy has.
+    // If a site leaves TLS to a server in front, visitors use port 443 there, whatever ports the proxy has.
     const https = route.service.spec?.https?.leavesTls ? HTTPS_PORT : portsOf(proxy.spec).https;
     const visits = store.view.siteCertificate.get(route.name)?.visits ?? [];
-    // Another manager may stand behind another router. But if it has gone silent, it may have taken the site with it.
-    // One that was removed never returns to tell, so what visitors get is unknown.
+    // Whether a site that was reached before should be reachable by this leader. Another manager's success does not
+    // count, since it may be
+    // behind another router, unless that manager is silent now and may have taken the site down. For a removed
+    // manager, nothing is known.
     const countsHere = ({ reachedBy }: SiteVisit): boolean => {
       const node = store.view.node.get(reachedBy);
       return reachedBy === nodeId || (node !== undefined && isSilent(node));
     };
     return {
       route,
-      // Another server may have the usual port, and pass the site on.
+      // Port 443 is tried too, since another server may listen there and forward to the proxy.
       publicPorts: https === HTTPS_PORT ? [https] : [https, HTTPS_PORT],
       token: newId(random),
       thumbprint: thumbprintOf(proxy.accountKey),
@@ -210,44 +228,48 @@ class Visits implements Controller {
       skipsDns: proxy.spec.skipsDnsCheck,
       front: frontOf(proxy.spec, route.service.spec?.https?.leavesTls),
       wasReached: !proxy.spec.skipsDnsCheck && visits.some(countsHere),
-      proxies: entrancesOf(store.view, proxy, nodeId),
+      proxies: proxyAddressesOf(store.view, proxy, nodeId),
       nodeAddresses: new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? "")),
-      silent: (awaitsVisit(route, last) && last?.problem?.silentAddresses) || [],
-      // Another team's site may admit the leader's address, but not this team's.
+      silent: (awaitsCheck(route, last) && last?.problem?.silentAddresses) || [],
+      // Follow redirects only to the same owner's sites: another team's allowlist may admit the leader, but not this team.
       mayFollow: (name) =>
         [...store.view.service.by("site", name)].some(({ spec }) => ownerOf(spec) === owner),
     };
   }
 
-  /** A new problem is stored when two visits in a row have found one. Returns the doubt after the first. */
-  async #visit(route: Route, proxy: EnabledProxy, signal: AbortSignal): Promise<Doubt | undefined> {
+  /**
+   * Checks a site and stores the result. A new problem is stored only after two checks in a row have failed; until
+   * then it is returned as unconfirmed.
+   */
+  async #check(
+    route: Route,
+    proxy: EnabledProxy,
+    signal: AbortSignal,
+  ): Promise<UnconfirmedFailure | undefined> {
     const { store, clock, log } = this.#modules;
-    const last = lastVisit(store.view, route);
+    const last = lastCheck(store.view, route);
     const sinceMs = clock.monotonic();
     const before = circumstancesOf(store.view, route);
     const plan = this.#planOf(route, proxy, last);
     const {
       isReached,
       deadEnd = "",
-      ...verdict
-    } = await new Visit(plan, this.#modules, signal).run();
-    const isNew = !isDeepStrictEqual(verdict.problem, last?.problem);
-    if (verdict.problem && isNew) {
-      const doubt = this.#memories.get(keyOf(route))?.doubt;
-      if (doubt?.circumstances !== before || circumstancesOf(store.view, route) !== before)
+      ...result
+    } = await new SiteCheck(plan, this.#modules, signal).run();
+    const isNew = !isDeepStrictEqual(result.problem, last?.problem);
+    if (result.problem && isNew) {
+      const unconfirmed = this.#memories.get(keyOf(route))?.unconfirmed;
+      if (unconfirmed?.circumstances !== before || circumstancesOf(store.view, route) !== before)
         return { circumstances: before, sinceMs };
-      const mayBeOpening = OPENING_CODES.has(verdict.problem.code) || deadEnd !== "";
-      if (mayBeOpening && sinceMs - doubt.sinceMs < OPENING_MS) return doubt;
-      log.warn(
-        { site: keyOf(route), reason: verdict.problem.text },
-        "a visit of a site has failed",
-      );
+      const mayBeOpening = OPENING_CODES.has(result.problem.code) || deadEnd !== "";
+      if (mayBeOpening && sinceMs - unconfirmed.sinceMs < OPENING_MS) return unconfirmed;
+      log.warn({ site: keyOf(route), reason: result.problem.text }, "a site check has failed");
     }
     const { path, service } = route;
     const { visits = [] } = store.view.siteCertificate.get(route.name) ?? {};
     const earlier = proxy.spec.skipsDnsCheck ? [] : visits;
     const reachedBefore = earlier.find(({ reachedBy }) => reachedBy !== "")?.reachedBy ?? "";
-    const visit = {
+    const check = {
       path,
       routeDigest: routeDigest(route),
       release: releaseOf(service),
@@ -255,26 +277,26 @@ class Visits implements Controller {
       deadEnd,
       deadEndState: deadEnd && stateOfName(store.view, deadEnd),
     };
-    await this.#write(route.name, { ...visit, ...verdict }, signal);
+    await this.#write(route.name, { ...check, ...result }, signal);
     return undefined;
   }
 
-  #write(name: string, visit: SiteVisit, signal: AbortSignal): Promise<void> {
+  #write(name: string, check: SiteVisit, signal: AbortSignal): Promise<void> {
     return this.#modules.store.update((tx) => {
       const sites = [...tx.view.service.by("site", name)].flatMap(({ spec }) => sitesOf(spec));
       const paths = new Set(sites.filter((one) => one.name === name).map(({ path }) => path));
       const old = tx.view.siteCertificate.get(name) ?? make("SiteCertificate", { id: name });
-      if (!paths.has(visit.path) || old.visits.some((one) => isDeepStrictEqual(one, visit))) return;
-      const others = old.visits.filter(({ path }) => path !== visit.path && paths.has(path));
-      const record = { ...old, visits: [...others, visit] };
+      if (!paths.has(check.path) || old.visits.some((one) => isDeepStrictEqual(one, check))) return;
+      const others = old.visits.filter(({ path }) => path !== check.path && paths.has(path));
+      const record = { ...old, visits: [...others, check] };
       if (old.meta) tx.update("siteCertificate", record);
       else tx.create("siteCertificate", record);
     }, signal);
   }
 }
 
-export async function runVisits(modules: VisitModules, signal: AbortSignal): Promise<void> {
+export async function runSiteChecks(modules: SiteCheckModules, signal: AbortSignal): Promise<void> {
   const scope = new Scope(signal);
-  scope.run((inner) => runController(new Visits(modules, scope), modules, inner));
+  scope.run((inner) => runController(new SiteChecks(modules, scope), modules, inner));
   await scope.join();
 }

@@ -1,6 +1,7 @@
 /**
- * One visit of a site. Teams choose names, paths and redirects, and must not probe other hosts through the leader. So an address gets
- * only a fixed request until it has shown that it leads to a proxy of this swarm, and a verdict has nothing that a server has sent.
+ * One site check: the leader's test request to a site. Teams choose names, paths and redirects, and must not be able
+ * to probe other hosts through the leader. So an address gets only a fixed request until it has proved to be a proxy
+ * of this swarm, and the result contains nothing that a server has sent.
  */
 import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -14,7 +15,7 @@ import {
   CHECK_PATH,
   GRPC_HEADERS,
   GRPC_METHOD,
-  needsCheck,
+  needsServiceCheck,
 } from "../caddy/service-check.ts";
 import { reachProblem, type Answer, type Way } from "../name-check.ts";
 import type { Route } from "../site-lookup.ts";
@@ -23,47 +24,47 @@ import { frontFaultOf, untrustedGuardFault, type FrontFault } from "./front-faul
 
 const PROOF_LIMIT_MS = 5_000;
 
-/** For a page with its redirects. A proxy that holds requests tries to connect for longer. */
+/** The time limit for a page, including its redirects. A proxy that queues requests keeps trying for longer than this. */
 const PAGE_LIMIT_MS = 20_000;
 
-/** With these, something in front keeps strangers out, as with a login or a test for bots. */
+/** Statuses with which a server in front keeps unknown clients out, as with a login or a bot test. */
 const GUARDS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308, 401, 403, 429]);
 
 /** How Go, nginx, Apache and Tomcat refuse plain HTTP on a port for TLS, with status 400. */
 const WANTS_TLS =
   /HTTP request to an HTTPS server|HTTP request was sent to HTTPS port|plain HTTP to an SSL-enabled|and port requires TLS/;
 
-/** The label with which a wildcard is called. */
+/** The DNS label that replaces the `*` when a wildcard site is checked. */
 const MADE_UP_LABEL = "skep-check";
 
-export interface Entrance {
+export interface ProxyAddress {
   readonly address: string;
   readonly ports: ProxyPorts;
 }
 
-export interface VisitPlan {
+export interface CheckPlan {
   readonly route: Route;
   readonly token: string;
-  /** Of the account's key, with which proxies answer for a token. */
+  /** The thumbprint of the ACME account's key, which a proxy includes in its answer to `token`. */
   readonly thumbprint: string;
-  /** For the check of a protected site's service. Only the nodes' own addresses get it. */
+  /** The key for checking a protected site's service. It is sent only to the nodes' own addresses. */
   readonly checkKey: string;
   readonly skipsDns: boolean;
   readonly front: Way["front"];
-  /** Whether an earlier visit got an answer at an address from DNS, so that silence there means an outage. */
+  /** Whether an earlier check got an answer at an address from DNS, so that silence there means an outage. */
   readonly wasReached: boolean;
   /** The ports at which visitors may arrive. The first one is that of the site's URL. */
   readonly publicPorts: readonly [number, ...number[]];
-  /** They are tried in turn if DNS does not lead to a proxy. */
-  readonly proxies: readonly Entrance[];
+  /** The nodes' proxies, which are tried in order if DNS does not lead to a proxy. */
+  readonly proxies: readonly ProxyAddress[];
   readonly nodeAddresses: ReadonlySet<string>;
-  /** These count as silent without a call, so that no deployment waits for a node that is down. */
+  /** Addresses that count as silent without a request, so that no deployment waits for a node that is down. */
   readonly silent: readonly string[];
   /** Whether a redirect to this name is followed. */
   readonly mayFollow: (name: string) => boolean;
 }
 
-export interface Verdict extends Pick<SiteVisit, "problem" | "isBroken"> {
+export interface CheckResult extends Pick<SiteVisit, "problem" | "isBroken"> {
   /** The name at which a redirect has ended in the proxy's error page. */
   readonly deadEnd?: string;
   /** Whether an address from DNS has answered for the site. */
@@ -72,7 +73,10 @@ export interface Verdict extends Pick<SiteVisit, "problem" | "isBroken"> {
 
 type Proof = Answer["result"] | "guarded";
 
-/** `unclear`: a CDN may have replaced the proxy's error page with its own. `late` is only a warning, since a page may be slow. */
+/**
+ * The outcome of requesting a page. `unclear`: a CDN may have replaced the proxy's error page with its own. `late` is
+ * only a warning, since a page may be slow.
+ */
 type Page =
   | "answered"
   | "unclear"
@@ -85,10 +89,10 @@ type Page =
   | { readonly deadEnd: string }
   | FrontFault;
 
-/** The codes of pages that have not answered in time. */
+/** The problem codes for pages that have not answered in time. */
 const SLOW: ReadonlySet<string | undefined> = new Set(["site-unanswered", "site-redirect-late"]);
 
-/** What the proxy's own pages mean, by their header. Maintenance is no fault. */
+/** The outcome for each of the proxy's own pages, by its `Skep-Proxy` header. The maintenance page is no fault. */
 const OWN_PAGES: ReadonlyMap<unknown, Page> = new Map([
   ["failed", "protocol"],
   ["down", "unconnected"],
@@ -101,8 +105,8 @@ function faultOf({ status, headers, text }: WebReply): Page | undefined {
   return status >= 502 && !own ? "unclear" : OWN_PAGES.get(own);
 }
 
-function verdictOn(page: Page, { name, path, port }: Route): Verdict {
-  const failure = (code: string, text: string): Verdict => ({
+function resultOfPage(page: Page, { name, path, port }: Route): CheckResult {
+  const failure = (code: string, text: string): CheckResult => ({
     problem: make("SiteProblem", { code, text }),
     isBroken: page !== "late" && page !== "late-after-redirect",
   });
@@ -144,7 +148,7 @@ function verdictOn(page: Page, { name, path, port }: Route): Verdict {
   }
 }
 
-/** For a wildcard, a name that it covers and that has no site of its own. */
+/** The host name to request. For a wildcard, it is a covered name that has no site of its own. */
 function calledName({ name, except = [] }: Route): string {
   let called = name.replace("*", MADE_UP_LABEL);
   for (let count = 2; isWildcardName(name) && except.includes(called); count++)
@@ -152,41 +156,41 @@ function calledName({ name, except = [] }: Route): string {
   return called;
 }
 
-export class Visit {
-  readonly #plan: VisitPlan;
+export class SiteCheck {
+  readonly #plan: CheckPlan;
   readonly #web: Web;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
 
-  constructor(plan: VisitPlan, modules: { web: Web; clock: Clock }, signal: AbortSignal) {
+  constructor(plan: CheckPlan, modules: { web: Web; clock: Clock }, signal: AbortSignal) {
     this.#plan = plan;
     this.#web = modules.web;
     this.#clock = modules.clock;
     this.#signal = signal;
   }
 
-  async run(): Promise<Verdict> {
+  async run(): Promise<CheckResult> {
     const { route, skipsDns } = this.#plan;
-    // DNS need not have the made-up name of a wildcard.
-    let verdict = await (skipsDns || isWildcardName(route.name)
-      ? this.#directly((entrance) => this.#page(entrance))
+    // Wildcards are checked at a node's proxy, because DNS may not have the made-up name.
+    let checkResult = await (skipsDns || isWildcardName(route.name)
+      ? this.#directly((proxy) => this.#page(proxy))
       : this.#throughDns());
-    if (needsCheck(route) && !verdict.isBroken) {
-      const checked = await this.#directly((entrance) => this.#check(entrance));
-      if (checked.isBroken || !verdict.problem) verdict = { ...verdict, ...checked };
+    if (needsServiceCheck(route) && !checkResult.isBroken) {
+      const checked = await this.#directly((proxy) => this.#checkService(proxy));
+      if (checked.isBroken || !checkResult.problem) checkResult = { ...checkResult, ...checked };
     }
     this.#signal.throwIfAborted();
-    return verdict;
+    return checkResult;
   }
 
-  async #throughDns(): Promise<Verdict> {
+  async #throughDns(): Promise<CheckResult> {
     const { route, silent, front } = this.#plan;
     let isGuarded = false;
     const call = async (address: string): Promise<{ answer: Answer; page: Page | undefined }> => {
-      const [proof, entrance] = silent.includes(address)
+      const [proof, proxy] = silent.includes(address)
         ? ["none" as const]
         : await this.#enter(route.name, address);
-      const page = entrance && (await this.#page(entrance));
+      const page = proxy && (await this.#page(proxy));
       isGuarded ||= proof === "guarded";
       return { answer: { address, result: proof === "guarded" ? "expected" : proof }, page };
     };
@@ -195,31 +199,34 @@ export class Visit {
     const answers = calls.map(({ answer }) => answer);
     const isReached = answers.some(({ result }) => result === "expected");
     const pages = calls.flatMap(({ answer: { address }, page }) =>
-      page && page !== "unclear" ? { address, verdict: verdictOn(page, route) } : [],
+      page && page !== "unclear" ? { address, checkResult: resultOfPage(page, route) } : [],
     );
     if (pages.length === 0) {
-      const direct = await this.#directly((entrance) => this.#page(entrance));
+      const direct = await this.#directly((proxy) => this.#page(proxy));
       if (direct.isBroken || SLOW.has(direct.problem?.code)) return { ...direct, isReached };
     }
-    const failed = pages.filter(({ verdict }) => verdict.problem);
-    const first = failed[0]?.verdict;
-    // A name server that fails on the leader says nothing about visitors.
+    const failed = pages.filter(({ checkResult }) => checkResult.problem);
+    const first = failed[0]?.checkResult;
+    // A failure of the leader's DNS resolver says nothing about what visitors get.
     const wasReached = this.#plan.wasReached && addresses !== undefined;
     if (!first?.problem) {
-      const verdict = this.#verdictOnAddresses(answers, wasReached);
-      return !verdict.problem && isGuarded && route.guard?.allow && !front
+      const checkResult = this.#resultOfAddresses(answers, wasReached);
+      return !checkResult.problem && isGuarded && route.guard?.allow && !front
         ? { ...untrustedGuardFault(route.name + route.path), isReached }
-        : { ...verdict, isReached };
+        : { ...checkResult, isReached };
     }
     const isEverywhere = failed.length === pages.length;
     const where = isEverywhere ? "" : `at ${failed.map(({ address }) => address).join(", ")}: `;
     const problem = { ...first.problem, text: where + first.problem.text };
-    const isBroken = isEverywhere && failed.some(({ verdict }) => verdict.isBroken);
+    const isBroken = isEverywhere && failed.some(({ checkResult }) => checkResult.isBroken);
     return { ...first, problem, isBroken, isReached };
   }
 
-  /** Behind some routers, the leader never reaches an address that visitors do. So silence is an outage only after an answer. */
-  #verdictOnAddresses(answers: readonly Answer[], wasReached: boolean): Verdict {
+  /**
+   * The result for addresses that do not lead to a proxy. Behind some routers the leader cannot reach an address that
+   * visitors can, so silence counts as an outage only if the address has answered before.
+   */
+  #resultOfAddresses(answers: readonly Answer[], wasReached: boolean): CheckResult {
     const { route, nodeAddresses, front, publicPorts } = this.#plan;
     const way = { port: publicPorts[0], nodeAddresses, front };
     const problem = reachProblem(route.name, answers, way);
@@ -232,57 +239,64 @@ export class Visit {
   }
 
   /** Calls the first node whose proxy answers. */
-  async #directly(call: (entrance: Entrance) => Promise<Page>): Promise<Verdict> {
+  async #directly(call: (proxy: ProxyAddress) => Promise<Page>): Promise<CheckResult> {
     const { route, proxies } = this.#plan;
-    for (const entrance of proxies)
-      if ((await this.#prove(calledName(route), entrance)) === "expected")
-        return verdictOn(await call(entrance), route);
+    for (const proxy of proxies)
+      if ((await this.#prove(calledName(route), proxy)) === "expected")
+        return resultOfPage(await call(proxy), route);
     const text = `the leader gets no answer from the proxy at ${proxies.map(({ address }) => address).join(", ")}`;
     return { problem: make("SiteProblem", { code: "site-port-closed", text }), isBroken: false };
   }
 
-  #target(url: URL, { address, ports }: Entrance): { url: URL; address: string; port: number } {
+  #target(url: URL, { address, ports }: ProxyAddress): { url: URL; address: string; port: number } {
     const port = url.protocol === "https:" ? ports.https : ports.http;
     return { url, address, port };
   }
 
-  async #prove(name: string, entrance: Entrance): Promise<Proof> {
+  async #prove(name: string, proxy: ProxyAddress): Promise<Proof> {
     const { token, thumbprint } = this.#plan;
     using limit = deadline(this.#clock, PROOF_LIMIT_MS, this.#signal);
-    const target = this.#target(new URL(`https://${name}${PROOF_PATH}${token}`), entrance);
+    const target = this.#target(new URL(`https://${name}${PROOF_PATH}${token}`), proxy);
     const reply = await this.#web.send({ ...target, textStatus: 200 }, limit.signal);
     if (!reply) return "none";
     if (reply.text === `${token}.${thumbprint}`) return "expected";
     const isLoop = redirectOf(reply, target.url)?.href === target.url.href;
-    // No challenge on port 80 shows that the name of such a site leads to this swarm.
+    // A site that leaves TLS to a server in front has passed no ACME challenge, so nothing shows that the guarding
+    // server belongs to this swarm.
     const isUnproven = this.#plan.route.service.spec?.https?.leavesTls;
     return GUARDS.has(reply.status) && !isLoop && !isUnproven ? "guarded" : "other";
   }
 
-  /** What answers at an address from DNS, with the entrance if that is a proxy. */
-  async #enter(name: string, address: string): Promise<readonly [Proof, Entrance?]> {
+  /**
+   * Tests whether an address from DNS leads to a proxy of this swarm. If so, also returns the address with the ports
+   * that work.
+   */
+  async #enter(name: string, address: string): Promise<readonly [Proof, ProxyAddress?]> {
     const proofs: Proof[] = [];
     for (const https of this.#plan.publicPorts) {
-      const entrance = { address, ports: { http: HTTP_PORT, https } };
-      const proof = await this.#prove(name, entrance);
-      if (proof === "expected") return [proof, entrance];
+      const proxy = { address, ports: { http: HTTP_PORT, https } };
+      const proof = await this.#prove(name, proxy);
+      if (proof === "expected") return [proof, proxy];
       proofs.push(proof);
     }
     return [proofs.includes("guarded") ? "guarded" : (proofs[0] ?? "none")];
   }
 
-  /** Where a redirect to another name goes on; undefined unless that is a proxy. */
-  async #entranceOf(name: string, before: Entrance): Promise<Entrance | undefined> {
+  /** The proxy address at which to follow a redirect to `name`; undefined if that name does not lead to a proxy. */
+  async #proxyAddressOf(name: string, before: ProxyAddress): Promise<ProxyAddress | undefined> {
     if (this.#plan.proxies.includes(before)) return before;
     const [address] = (await this.#web.resolve(name, this.#signal)) ?? [];
     return address ? (await this.#enter(name, address))[1] : undefined;
   }
 
-  /** A password or ranges keep the leader from the page, so the proxy calls the service for it. */
-  async #check(entrance: Entrance): Promise<Page> {
+  /**
+   * Checks a protected site's service. The password or allowlist keeps the leader out, so the proxy calls the service
+   * on its behalf.
+   */
+  async #checkService(proxy: ProxyAddress): Promise<Page> {
     const { route, checkKey } = this.#plan;
     using limit = deadline(this.#clock, PAGE_LIMIT_MS, this.#signal);
-    const target = this.#target(new URL(`https://${calledName(route)}${CHECK_PATH}`), entrance);
+    const target = this.#target(new URL(`https://${calledName(route)}${CHECK_PATH}`), proxy);
     const headers = { [CHECK_HEADER]: checkKey };
     const reply = await this.#web.send({ ...target, headers }, limit.signal);
     if (!reply) return "late";
@@ -290,24 +304,24 @@ export class Visit {
     return own === "answered" ? own : (OWN_PAGES.get(own) ?? "unconnected");
   }
 
-  #frontFault(reply: WebReply, entrance: Entrance): FrontFault | undefined {
+  #frontFault(reply: WebReply, proxy: ProxyAddress): FrontFault | undefined {
     const { route, proxies } = this.#plan;
-    return route.guard?.allow && !proxies.includes(entrance)
-      ? frontFaultOf(route.name + route.path, entrance.address, reply)
+    return route.guard?.allow && !proxies.includes(proxy)
+      ? frontFaultOf(route.name + route.path, proxy.address, reply)
       : undefined;
   }
 
   /** What the reply to the site's own URL shows, whatever its redirects lead to. */
-  #firstPage(reply: WebReply, entrance: Entrance): Page {
+  #firstPage(reply: WebReply, proxy: ProxyAddress): Page {
     const fault = faultOf(reply);
     if (fault && fault !== "unclear") return fault;
-    return this.#frontFault(reply, entrance) ?? fault ?? "answered";
+    return this.#frontFault(reply, proxy) ?? fault ?? "answered";
   }
 
-  async #page(first: Entrance): Promise<Page> {
+  async #page(first: ProxyAddress): Promise<Page> {
     const { route, mayFollow } = this.#plan;
     using limit = deadline(this.#clock, PAGE_LIMIT_MS, this.#signal);
-    let entrance: Entrance | undefined = first;
+    let proxy: ProxyAddress | undefined = first;
     const name = calledName(route);
     let url = new URL(`https://${name}${route.path}`);
     if (route.port !== 0 && route.service.spec?.https?.protocol === HttpsProtocol.GRPC) {
@@ -321,23 +335,23 @@ export class Visit {
     }
     // Some sites redirect until their cookie comes back.
     const cookies = new Map<string, string>();
-    // Ranges that admit everybody matter only if the redirects end at a page.
+    // The outcome of the first reply, such as an allowlist that admits everybody. It is reported only if the redirects
+    // end at a page.
     let outcome: Page = "answered";
     for (let hops = 0; hops <= REDIRECTS_MAX; hops++) {
       const headers: Record<string, string> = {};
       if (cookies.size > 0) headers["Cookie"] = [...cookies.values()].join("; ");
-      const request = { ...this.#target(url, entrance), headers, textStatus: 400 };
+      const request = { ...this.#target(url, proxy), headers, textStatus: 400 };
       const reply = await this.#web.send(request, limit.signal);
       const fault = reply ? faultOf(reply) : "late";
       if (hops === 0) outcome = reply ? this.#firstPage(reply, first) : "late";
       if (fault && hops === 0) return outcome;
       if (fault === "late") return "late-after-redirect";
       if (fault && fault !== "unclear") return { deadEnd: url.hostname };
-      const next = reply && redirectOf(reply, url, entrance.ports.https);
+      const next = reply && redirectOf(reply, url, proxy.ports.https);
       if (!next || (next.hostname !== name && !mayFollow(next.hostname))) return outcome;
-      if (next.hostname !== url.hostname)
-        entrance = await this.#entranceOf(next.hostname, entrance);
-      if (!entrance) return outcome;
+      if (next.hostname !== url.hostname) proxy = await this.#proxyAddressOf(next.hostname, proxy);
+      if (!proxy) return outcome;
       for (const line of reply.headers["set-cookie"] ?? []) {
         const [, pair, key] = /^(([!-:<>-~]+)=[ -:<-~]*)/.exec(line) ?? [];
         if (pair && key) cookies.set(key, pair);
