@@ -8,7 +8,7 @@ import {
   type LogsApi,
   type ReachApi,
 } from "../proto/generated.ts";
-import type { HeldServices } from "./access/held-services.ts";
+import type { AuthorizedServices } from "./access/authorized-services.ts";
 import type { Person } from "./access/person.ts";
 import { refuseHidden } from "./access/refuse-hidden.ts";
 import type { ApiVersion } from "./api-version.ts";
@@ -36,7 +36,7 @@ export interface Received {
   readonly verb: string;
   readonly person: Person;
   /** Absent for a request that swarmd makes by itself. */
-  readonly held?: HeldServices | undefined;
+  readonly authorized?: AuthorizedServices | undefined;
 }
 
 /** What all requests of a server share. */
@@ -72,7 +72,7 @@ export class ApiRequest {
   readonly texts: JsonTexts;
   readonly verb: string;
   readonly person: Person;
-  readonly held: Received["held"];
+  readonly authorized: Received["authorized"];
   readonly #signal: AbortSignal;
   #call: Call | undefined;
 
@@ -97,14 +97,14 @@ export class ApiRequest {
     this.#signal = signal;
     this.verb = received.verb.slice(0, VERB_CHARS_MAX);
     this.person = received.person;
-    this.held = received.held;
+    this.authorized = received.authorized;
   }
 
   /** The request that would make one of this request's writes by itself, for the checks of its route. It has no query or body unless `fields` do. */
   part(id: string, fields: Partial<Received> = {}, modules = this.modules): ApiRequest {
-    const { version, headers, verb, person, held } = this;
+    const { version, headers, verb, person, authorized } = this;
     const own = { params: { id }, query: new URLSearchParams(), body: new JsonObject({}) };
-    const received = { version, headers, verb, person, held, ...own, ...fields };
+    const received = { version, headers, verb, person, authorized, ...own, ...fields };
     return new ApiRequest(received, modules, this, this.#signal);
   }
 

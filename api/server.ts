@@ -15,7 +15,7 @@ import { AccessFile } from "./access/access-file.ts";
 import { actionText } from "./access/action-text.ts";
 import { Authorizer } from "./access/authorizer.ts";
 import { checkFilters, hidesValues } from "./access/hidden-replies.ts";
-import { HeldServices } from "./access/held-services.ts";
+import { AuthorizedServices } from "./access/authorized-services.ts";
 import type { Person } from "./access/person.ts";
 import { rightToEngine } from "./access/rights.ts";
 import { narrowed } from "./access/scope.ts";
@@ -303,9 +303,9 @@ export class ApiServer {
     if (person.role !== "admin") checkPsArgs(target.query);
     running.responder.hidesValues = hidesValues(person, found?.key);
     if (running.responder.hidesValues) checkFilters(target.query, person);
-    const held = new HeldServices();
+    const authorized = new AuthorizedServices();
     // A login or logout may end its own token, which must not cut off its reply.
-    if (!step) this.#authorizer.guard(person, held, response);
+    if (!step) this.#authorizer.guard(person, authorized, response);
     if (!found && method === "OPTIONS")
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});
     if (!found) return this.#pass(path, request, response, running);
@@ -325,7 +325,7 @@ export class ApiServer {
     const { signal } = running.abort;
     signal.throwIfAborted();
     this.followEvents();
-    const received = { version, params, query, headers, body, verb, person, held };
+    const received = { version, params, query, headers, body, verb, person, authorized };
     const asked = this.#received(received, signal);
     // The second step needs the body and the stored objects. No handler runs before it has passed.
     await this.#authorizer.checkObjects(asked, right);

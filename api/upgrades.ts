@@ -6,7 +6,7 @@ import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { actionText } from "./access/action-text.ts";
 import type { Authorizer } from "./access/authorizer.ts";
-import { HeldServices } from "./access/held-services.ts";
+import { AuthorizedServices } from "./access/authorized-services.ts";
 import type { ApiRequest, Received } from "./api-request.ts";
 import { pageNotFound, splitVersion } from "./api-version.ts";
 import { JsonObject } from "./json-object.ts";
@@ -82,15 +82,15 @@ export class Upgrades {
       const right = found?.right ?? ADMIN;
       const person = await authorizer.personOf(request);
       await authorizer.check(person, right, actionText(found, verb));
-      const held = new HeldServices();
-      authorizer.guard(person, held, socket);
+      const authorized = new AuthorizedServices();
+      authorizer.guard(person, authorized, socket);
       if (!found && passthrough) {
         if (execs && !socket.destroyed) socket.once("close", execs.opened(request.url ?? ""));
         return passthrough.upgrade(request, socket, head);
       }
       if (!found) throw pageNotFound();
       await resumed?.(abort.signal);
-      const target = { version: split.version, query, verb, person, held };
+      const target = { version: split.version, query, verb, person, authorized };
       await this.#serve(upgrade, found, target, abort);
     } catch (error) {
       report(request, error, abort.signal);
@@ -106,7 +106,7 @@ export class Upgrades {
   async #serve(
     upgrade: Upgrade,
     route: Found,
-    target: Pick<Received, "version" | "query" | "verb" | "person" | "held">,
+    target: Pick<Received, "version" | "query" | "verb" | "person" | "authorized">,
     abort: AbortController,
   ): Promise<void> {
     const { socket, request } = upgrade;

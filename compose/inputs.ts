@@ -24,11 +24,11 @@ export interface StackInputs {
   /** The text of other files, by their paths from `Directory`. */
   readonly Texts: Labels;
   /** Set in Compose mode: what was at each relative path that is mounted, by that path. */
-  readonly Paths?: Readonly<Record<string, KeptPath>>;
+  readonly Paths?: Readonly<Record<string, StoredPath>>;
 }
 
 /** A path of the project, without the content of its files. */
-export interface KeptPath {
+export interface StoredPath {
   readonly Kind: PathKind | undefined;
   readonly Files?: readonly ProjectFile[];
   /** From format 4 on, beside `Files`. */
@@ -37,18 +37,18 @@ export interface KeptPath {
 }
 
 /** The project's folder as it was recorded. `onUnlisted` is called for a path whose files were not. */
-export function keptProject(
-  paths: Readonly<Record<string, KeptPath>>,
+export function storedProject(
+  paths: Readonly<Record<string, StoredPath>>,
   directory: string,
   onUnlisted: (path: string) => readonly ProjectFile[],
 ): Project {
   const byPath = new Map(Object.entries(paths));
-  const keptAt = (path: string): KeptPath | undefined => byPath.get(relative(directory, path));
+  const storedAt = (path: string): StoredPath | undefined => byPath.get(relative(directory, path));
   return {
-    kindOf: (path) => keptAt(path)?.Kind,
-    filesIn: (path) => keptAt(path)?.Files ?? onUnlisted(path),
-    directoriesIn: (path) => keptAt(path)?.Directories,
-    isLink: (path) => keptAt(path)?.IsLink ?? false,
+    kindOf: (path) => storedAt(path)?.Kind,
+    filesIn: (path) => storedAt(path)?.Files ?? onUnlisted(path),
+    directoriesIn: (path) => storedAt(path)?.Directories,
+    isLink: (path) => storedAt(path)?.IsLink ?? false,
   };
 }
 
@@ -155,7 +155,7 @@ export class InputRecorder {
   readonly #readable = new Map<string, Map<string, string>>();
   readonly #environment = new Set<string>();
   #home: string | undefined;
-  #paths: Map<string, KeptPath> | undefined;
+  #paths: Map<string, StoredPath> | undefined;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -172,8 +172,11 @@ export class InputRecorder {
 
   /** `project`, with a record of its answers. Each path is asked about once. */
   project(project: Project): Project {
-    const paths = (this.#paths = new Map<string, KeptPath>());
-    const keptAt = (path: string, more?: (kept: KeptPath) => Partial<KeptPath>): KeptPath => {
+    const paths = (this.#paths = new Map<string, StoredPath>());
+    const storedAt = (
+      path: string,
+      more?: (kept: StoredPath) => Partial<StoredPath>,
+    ): StoredPath => {
       const key = relative(this.#directory, path);
       const known = paths.get(key) ?? { Kind: project.kindOf(path) };
       const kept = { ...known, ...more?.(known) };
@@ -181,17 +184,18 @@ export class InputRecorder {
       return kept;
     };
     return {
-      kindOf: (path) => keptAt(path).Kind,
+      kindOf: (path) => storedAt(path).Kind,
       filesIn: (path, except) =>
-        keptAt(path, ({ Files }) => ({ Files: Files ?? project.filesIn(path, except) })).Files ??
+        storedAt(path, ({ Files }) => ({ Files: Files ?? project.filesIn(path, except) })).Files ??
         [],
       directoriesIn: (path, except) =>
-        keptAt(path, ({ Directories = project.directoriesIn?.(path, except) }) => ({ Directories }))
-          .Directories,
+        storedAt(path, ({ Directories = project.directoriesIn?.(path, except) }) => ({
+          Directories,
+        })).Directories,
       // Only a note depends on them, so they are not recorded.
       othersIn: (path, except) => project.othersIn?.(path, except) ?? [],
       isLink: (path) =>
-        Boolean(project.isLink?.(path) && keptAt(path, () => ({ IsLink: true })).IsLink),
+        Boolean(project.isLink?.(path) && storedAt(path, () => ({ IsLink: true })).IsLink),
     };
   }
 

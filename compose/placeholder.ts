@@ -1,5 +1,5 @@
 /**
- * A placeholder stands for a value that is not kept with a stack. Files that contain placeholders can still be loaded and
+ * A placeholder stands for a value that is not stored with a stack. Files that contain placeholders can still be loaded and
  * compared, but a placeholder is never deployed. It has only letters and digits, so it survives parsing as a path or a command.
  */
 const PLACEHOLDER = /skepq[hu]((?:[0-9a-f]{2})+)q/g;

@@ -44,7 +44,7 @@ export interface ServiceContext {
   readonly givenVariable: (name: string, place: Place) => string | undefined;
   /** The service in whose tasks a service runs: itself, unless it is a sidecar. */
   readonly ownerOf: (key: string) => string;
-  /** Records the `KEY=value` entries that are deployed, for the kept inputs. */
+  /** Records the `KEY=value` entries that are deployed, for the stored inputs. */
   readonly onEnvironment: (entries: readonly string[]) => void;
   /** The profiles of a service that is omitted because none of them is selected. */
   readonly profilesOf: (key: string) => readonly string[];

@@ -1,6 +1,6 @@
 import { invalid } from "../lib/errors.ts";
 import { withComposeDefaults } from "./compose-mode.ts";
-import { keptProject } from "./inputs.ts";
+import { storedProject } from "./inputs.ts";
 import type { Stack } from "./load.ts";
 import { Problems } from "./problems.ts";
 import { relocatePaths, type Relocated } from "./project-paths.ts";
@@ -17,7 +17,7 @@ export function withVolumes(
   const { source } = compose;
   const problems = new Problems();
   const directory = inputs.Directory;
-  const project = keptProject(inputs.Paths, directory, () => []);
+  const project = storedProject(inputs.Paths, directory, () => []);
   // The stack has the contents of the files already. Here it matters only whether a file is empty.
   const readFile = (path: string): Uint8Array =>
     new Uint8Array(project.filesIn(path, [])[0]?.Size === "empty" ? 0 : 1);

@@ -25,14 +25,14 @@ export interface ServiceState {
   readonly before: ServiceSpec | undefined;
   /** Whether it is the service of a one-off run. @default false */
   readonly isRun?: boolean;
-  /** An agreement to share that has ended does not return with an earlier spec. @default false */
+  /** Whether the change is a rollback, which does not restore a consent to share that has since been withdrawn. @default false */
   readonly isRollback?: boolean;
 }
 
 export interface SecondServer {
   /** The service that changes. */
   readonly service: string;
-  /** The service itself, if its replicas are the servers. */
+  /** The other server: the same as `service` if its own replicas are the servers. */
   readonly other: string;
   readonly source: string;
   /** Whether a user has allowed it, with {@link SHARES_DATA_LABEL}. */
@@ -83,10 +83,14 @@ function replicatedFiles(spec: ServiceSpec): ReturnType<typeof databaseFilesOf> 
   );
 }
 
-/** The storage on which several replicas would each run a server, and more than before. A stopped service counts, so its start adds none. */
+/**
+ * The storage on which several replicas would each run a server, if they are more than before. Stopped replicas count,
+ * so starting a service adds none.
+ */
 function replicatedStorage({ spec, before }: ServiceState): string | undefined {
   const countOf = ({ Mode }: ServiceSpec): number => Math.max(Mode?.Replicated?.Replicas ?? 1, 1);
-  // The autoscaler never adds a server, so its maximum does not stand for servers that have run.
+  // The autoscaler never adds a database server, so the earlier maximum does not show how many ran. The replica count
+  // is compared too.
   const had =
     before && mostReplicas(spec) <= mostReplicas(before) && countOf(spec) <= countOf(before)
       ? replicatedFiles(before).map(({ key }) => key)
@@ -104,7 +108,7 @@ function allows({ spec, before, isRollback }: ServiceState, other: ServiceState)
   );
 }
 
-function verdictOn(one: ServiceState, other: ServiceState, source: string): SecondServer {
+function secondServerOf(one: ServiceState, other: ServiceState, source: string): SecondServer {
   const isAgreed = allows(one, other) || allows(other, one);
   const isGuarded = [one, other].some(
     ({ spec, isRun }) => isRun || isInComposeMode(spec) || (one === other && isShare(spec, source)),
@@ -138,12 +142,12 @@ export function secondServers(services: readonly ServiceState[]): readonly Secon
       const [a, b] = [earlier(one), earlier(other)];
       return !source || (a && b && activeStorage(a, b) === source)
         ? []
-        : verdictOn(one, other, source);
+        : secondServerOf(one, other, source);
     });
   });
   const replicas = services.flatMap((one) => {
     const source = isChanged(one) && replicatedStorage(one);
-    return source ? verdictOn(one, one, source) : [];
+    return source ? secondServerOf(one, one, source) : [];
   });
   return [...pairs, ...replicas];
 }
@@ -155,7 +159,10 @@ export function sharingWith(spec: ServiceSpec, names: readonly string[]): Servic
   return { ...spec, Labels: { ...spec.Labels, [SHARES_DATA_LABEL]: all.join(",") } };
 }
 
-/** The names in the agreement of `before` that `spec` still needs: it lasts while both have their servers on that storage, running or not. */
+/**
+ * The services that `before` was allowed to share storage with, and for which `spec` still needs that consent. It
+ * lasts while both have a server on that storage, running or not.
+ */
 export function lastingSharers(
   spec: ServiceSpec | undefined,
   before: ServiceSpec | undefined,

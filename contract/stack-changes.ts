@@ -20,7 +20,7 @@ export interface StoredFile extends SecretOrConfig {
 }
 
 export interface StoredService extends Service {
-  /** Unlike `Version`, it changes only with the spec. */
+  /** A digest of the spec. Unlike `Version`, it changes only with the spec. */
   readonly SpecDigest: string;
   /** The newest last. */
   readonly Revisions: readonly Revision[];
@@ -43,20 +43,26 @@ export interface StackSnapshot {
   readonly Name: string;
   /** `Label` is empty unless the caller is limited to a team or a label. */
   readonly Caller: { readonly Name: string; readonly Label: string };
-  /** Its `PreviousWriter` has a `Person` whenever that is known, also if it was converted from a config. */
+  /**
+   * The stack's record. `PreviousWriter.Person` is filled in whenever it is known, also for a record that was
+   * converted from a config.
+   */
   readonly Record: StackRecord | undefined;
-  /** Unlike its `Version`, it does not change with the state of a release. */
+  /** A digest of the record. Unlike the record's `Version`, it does not change with the state of a release. */
   readonly RecordDigest?: string | undefined;
   /** The team that had the Compose project at its last deployment; undefined if the caller is limited. */
   readonly Team: string | undefined;
   readonly Services: readonly StoredService[];
   /** All tasks of those services and of their init steps. */
   readonly Tasks: readonly StoredTask[];
-  /** Those with the stack's label. */
+  /** The networks with the stack's label. */
   readonly Networks: readonly Network[];
   /** By ID: the names of those networks, of the ones that `Services`, their revisions or the project use, and of `ingress`. */
   readonly NetworkNames: ReadonlyMap<string, string>;
-  /** Those with the stack's label, those that `Services` use, and all versions of those that the project names. */
+  /**
+   * The secrets with the stack's label, those that `Services` use, and all versions of those that the project names.
+   * `Configs` likewise.
+   */
   readonly Secrets: readonly StoredFile[];
   readonly Configs: readonly StoredFile[];
   readonly Nodes: readonly Node[];
@@ -71,9 +77,12 @@ export interface StackSnapshot {
 /** The creation, update or removal of a service. */
 export interface ServiceWrite {
   readonly Action: "create" | "update" | "remove";
-  /** Of a service in the snapshot, unless it is created. */
+  /** The ID of a service in the snapshot; absent for `create`. */
   readonly ID?: string | undefined;
-  /** It refers by name to what the same transaction creates: with an empty `SecretID` or `ConfigID`, or with the name as a network's `Target` or as `CredentialSpec.Config`. */
+  /**
+   * The new spec. It refers by name to objects that the same transaction creates: with an empty `SecretID` or
+   * `ConfigID`, or with the name as a network's `Target` or as `CredentialSpec.Config`.
+   */
   readonly Spec?: ServiceRequest | undefined;
   /** As in the header `X-Registry-Auth`. Without it, the service keeps its login. */
   readonly RegistryAuth?: string | undefined;
@@ -91,9 +100,9 @@ export interface ObjectWrite {
    * uses that version, or a revision of one of the stack's services does.
    */
   readonly Action: "create" | "update" | "remove";
-  /** Of an object in the snapshot, unless it is created. */
+  /** The ID of an object in the snapshot; absent for `create`. */
   readonly ID?: string | undefined;
-  /** The body of Docker's route for it. That of an update needs no `Data`. */
+  /** The request body of Docker's route for this action. An update needs no `Data`. */
   readonly Spec?: { readonly Name?: string; readonly [field: string]: unknown } | undefined;
 }
 
@@ -103,7 +112,7 @@ export interface StackChanges {
   readonly Services: readonly ServiceWrite[];
   /** The IDs of the services that are selected, but not written. @default none */
   readonly LeftIDs?: readonly string[];
-  /** It is cut to the limits of a record, with a warning. Undefined leaves the record as it is. */
+  /** The new record. It is truncated to the limits of a record, with a warning. Undefined leaves the record as it is. */
   readonly Record: StackRecordSpec | undefined;
   /** Whether a service or the files change. */
   readonly IsRelease: boolean;

@@ -1,6 +1,6 @@
 /**
- * Recognises the configs that manager/conversions/stack-configs.ts turns into a stack's record: `STACK.compose.N` with the kept
- * files, and `STACK.previous.N` with what a rollback returns to. No other code reads their content.
+ * Recognises the configs that manager/conversions/stack-configs.ts turns into a stack's record: `STACK.compose.N` with
+ * the stored Compose files, and `STACK.previous.N` with the rollback target. No other code reads their content.
  */
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import type { Labels } from "./api/base-types.ts";
@@ -9,7 +9,7 @@ import { STACK_FILES_LABEL, STACK_LABEL } from "./api/labels.ts";
 export interface StackConfig {
   readonly stack: string;
   readonly part: "files" | "previous";
-  /** An interrupted deployment has left several configs of one part. The highest number counts. */
+  /** An interrupted deployment may have left several configs of one part. The highest number counts. */
   readonly number: number;
 }
 
@@ -26,7 +26,7 @@ export function stackConfigOf(
   return number > 0 ? { stack, part: "previous", number } : undefined;
 }
 
-/** Without the content of `config`, a deployment would lose the stack's settings and its previous release. */
+/** The error for a stack whose record is still in `config`. Deploying it would lose its settings and its previous release. */
 export function unconvertedStack(stack: string, config: string): SwarmError {
   return failedPrecondition(
     `stack ${stack} is still stored in the config ${config}, which the leader has not converted yet, so nothing was changed. ` +

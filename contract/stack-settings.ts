@@ -1,6 +1,9 @@
 /** The labels for sites and backups, which can be set on a service of a stack without being in its files. */
 
-/** A copy of `skep.https`, if that came from the command line. Outside Compose mode, a deployment keeps only such a site. */
+/**
+ * Holds a copy of `skep.https` if that came from the command line. Outside Compose mode, a deployment preserves only
+ * such sites.
+ */
 export const GIVEN_SITES_LABEL = "com.docker.stack.https";
 
 export const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);

@@ -33,7 +33,8 @@ export function stackRefusal(
   const text = `stack ${stack} already exists, and belongs to ${owner} (${named.join(", ")}): choose another name, or ask`;
   if (first.kind === "service")
     return `${text} an admin to run: swarm invite NAME --project ${shellWord(stack)}`;
-  // An admin's stack rm would also remove what the team has in a stack with several owners.
+  // If the objects belong to a team, only that team is advised to remove the stack: an admin's `stack rm` would also
+  // remove the objects of other owners.
   return first.owner
     ? `${text} that team, which has no service in it, to free the name: swarm stack rm ${shellWord(stack)}`
     : `${text} an admin to remove these, or to give them to a team with swarm team assign`;

@@ -32,7 +32,7 @@ export interface AccessPortModules extends BaseModules {
 }
 
 /** Keeps this node's access port as `swarm access open` has set it, for as long as the node is a manager. */
-export class AccessPortKeeper {
+export class AccessPortReconciler {
   readonly #modules: AccessPortModules;
   readonly #cancel: Cancel;
   #open: { readonly url: string; readonly port: OpenPort; tls: TlsOptions } | undefined;

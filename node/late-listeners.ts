@@ -3,7 +3,7 @@ import type { BaseModules } from "../lib/base-modules.ts";
 import { sleep } from "../lib/clock.ts";
 import { isErrnoException } from "../lib/errno.ts";
 import { splitHostPort } from "../lib/host-port.ts";
-import { ADDRESS_LOOK_MS } from "./address-keeper.ts";
+import { ADDRESS_LOOK_MS } from "./address-reconciler.ts";
 import { isAbsent } from "./host-facts.ts";
 
 export interface LateListenersModules extends Pick<BaseModules, "clock" | "log"> {

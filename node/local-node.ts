@@ -39,7 +39,7 @@ import type {
 import { isDamaged } from "../raft/shell/log/storage-error.ts";
 import { replacedStates } from "../raft/shell/offline/replaced-state.ts";
 import { forgetManagers } from "../worker/index.ts";
-import { AddressKeeper } from "./address-keeper.ts";
+import { AddressReconciler } from "./address-reconciler.ts";
 import { missingDataTools } from "./data-tools.ts";
 import { hostAddresses, hostFacts, localAddressTowards } from "./host-facts.ts";
 import type { Member, MemberModules } from "./member.ts";
@@ -82,7 +82,7 @@ const isStranded = (error: unknown): boolean =>
 export class LocalNode implements SwarmNode {
   readonly #modules: MemberModules;
   readonly #membership: Membership;
-  readonly #keeper: AddressKeeper;
+  readonly #reconciler: AddressReconciler;
   readonly #awaitedListeners: () => readonly AwaitedListener[];
   /** Settles when the membership of an earlier run has been resumed. */
   #resuming: Promise<unknown> = Promise.resolve();
@@ -106,8 +106,8 @@ export class LocalNode implements SwarmNode {
     this.#modules = { ...modules, beginAnew: () => this.#beginAnew() };
     this.#membership = new Membership(this.#modules, saved !== undefined, onFailure);
     this.#awaitedListeners = modules.awaitedListeners ?? (() => []);
-    this.#keeper = new AddressKeeper(this.#membership, this.#modules);
-    this.#keeper.run().catch(onFailure);
+    this.#reconciler = new AddressReconciler(this.#membership, this.#modules);
+    this.#reconciler.run().catch(onFailure);
     this.#createdAtMs = modules.clock.monotonic();
     if (!saved) this.#resumeEnded.resolve(undefined);
   }
@@ -158,7 +158,7 @@ export class LocalNode implements SwarmNode {
     if (!saved) return;
     await this.#membership.begin(signal, async (life) => {
       const start = await this.#membership.earlierMembership(saved, unlockKey);
-      await this.#keeper.resume(start, life);
+      await this.#reconciler.resume(start, life);
     });
   }
 
@@ -392,11 +392,11 @@ export class LocalNode implements SwarmNode {
   }
 
   rejoin(addrs: readonly string[], signal: AbortSignal): Promise<void> {
-    return this.#keeper.rejoin(addrs, signal);
+    return this.#reconciler.rejoin(addrs, signal);
   }
 
   move(request: MoveRequest, signal: AbortSignal): Promise<Moved> {
-    return this.#keeper.move(request, signal);
+    return this.#reconciler.move(request, signal);
   }
 
   async examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {

@@ -21,7 +21,7 @@ import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
 import { canSwitchBackupsOff } from "../model/backup-schedule.ts";
 import type { MetricsConfig } from "../proto/generated.ts";
-import { AccessPortKeeper, type ManagerFacts } from "./access-port.ts";
+import { AccessPortReconciler, type ManagerFacts } from "./access-port.ts";
 import {
   BackupSchedule,
   type BackupPlaces,
@@ -34,7 +34,7 @@ import { LateListeners } from "./late-listeners.ts";
 import type { MemberModules } from "./member.ts";
 import { LocalNode } from "./local-node.ts";
 import type { Metrics, MetricsAddress } from "./metrics/endpoint.ts";
-import { MetricsKeeper } from "./metrics/keeper.ts";
+import { MetricsPortReconciler } from "./metrics/port-reconciler.ts";
 import { startNotifier } from "./notify/start.ts";
 import type { SwarmdOptions } from "./options.ts";
 import { apiAs } from "./own-api.ts";
@@ -184,13 +184,13 @@ export class Swarmd {
     }
     let opened: ApiServer | undefined;
     let endpoint: Metrics | undefined;
-    let metrics: MetricsKeeper | undefined;
+    let metrics: MetricsPortReconciler | undefined;
     const late = new LateListeners({ ...modules, onFailure });
     const awaitedListeners = (): readonly AwaitedListener[] => late.awaited;
     let schedule: RunningSchedule | undefined;
     let dashboard: NodeDashboard | undefined;
     let made: LocalNode | undefined;
-    let accessPort: AccessPortKeeper | undefined;
+    let accessPort: AccessPortReconciler | undefined;
     let stopNotifier: (() => Promise<void>) | undefined;
     // Also ends a start that has failed, so any part may be missing.
     const stop = async (): Promise<void> => {
@@ -288,7 +288,7 @@ export class Swarmd {
             throw unavailable(text, { cause });
           });
         });
-      metrics = new MetricsKeeper({
+      metrics = new MetricsPortReconciler({
         ...modules,
         setting: () => metricsSetting(node),
         ownPort: own?.port,
@@ -302,7 +302,7 @@ export class Swarmd {
         manager: () => node.member?.manager,
         facts: (signal, team) => api.examiner.facts(team, signal),
       });
-      accessPort = new AccessPortKeeper({
+      accessPort = new AccessPortReconciler({
         ...modules,
         api,
         manager: () => managerFacts(node, options.hostname),

@@ -2450,7 +2450,7 @@ export interface SiteState {
   readonly problem: SiteProblem | null;
   /** The proxies have it, but its service has no ready task. */
   readonly lacksOnlyTask: boolean;
-  /** The leader has yet to visit this route, or this release of its service. */
+  /** The leader has yet to check this route, or this release of its service. */
   readonly awaitsVisit: boolean;
   /** The port in its URL; 0 = 443. */
   readonly urlPort: number;
@@ -4509,7 +4509,7 @@ export interface SiteCertificate {
   readonly retryAtMs: number;
   /** What the leader found when it last called the name; null if all was well. */
   readonly reach: SiteProblem | null;
-  /** One for each path of the name that has been visited. */
+  /** One for each path of the name that has had a site check. */
   readonly visits: readonly SiteVisit[];
 }
 
@@ -4560,7 +4560,7 @@ export interface StackSpec {
   /** Set by the leader: the stack's name, and the labels that decide who may access all of its services; and its mode. */
   readonly annotations: Annotations | null;
   readonly isCompose: boolean;
-  /** JSON with its own format numbers, which only clients read: the kept files, and what a rollback returns to. */
+  /** JSON with its own format numbers, which only clients read: the stored Compose files, and what a rollback returns to. */
   readonly files: string;
   readonly previous: string;
   readonly services: readonly StackService[];
@@ -4581,7 +4581,7 @@ export interface StackRelease {
   /** A `ReleaseState` of the API, and why it has failed. Empty until it is final, or another release follows (manager/stacks/releases.ts). */
   readonly state: string;
   readonly reason: string;
-  /** Its kept Compose files, each as `PATH@DIGEST`. */
+  /** Its stored Compose files, each as `PATH@DIGEST`. */
   readonly files: readonly string[];
   /** For a rollback, the number of the release that it returns to. */
   readonly returnsTo: number;
@@ -4614,26 +4614,26 @@ export interface StackWriter {
   readonly configName: string;
 }
 
-/** A site or an ingress port that still leads to the service which a deployment has taken it from. */
+/** A handover item: a site or an ingress port that still leads to the service which a deployment has taken it from. */
 export type Passage = {
   readonly receiverId: string;
   readonly beganAtMs: number;
-  /** When new connections stopped going to the giver; 0 while they still do. */
+  /** When new connections stopped going to the source service; 0 while they still do. */
   readonly switchedAtMs: number;
 } & ({ readonly entrance: "site"; readonly site: Site } | { readonly entrance: "port"; readonly port: PortConfig } | { readonly entrance?: undefined });
 
-/** Keeps the old tasks of a service, and their way in, until the receivers of its sites and ports are ready. Control begins it with a deployment, and manager/handovers.ts takes it from there. */
+/** Keeps the old tasks of a service, and their way in, until the target services of its sites and ports are ready. Control begins it with a deployment, and manager/handovers.ts takes it from there. */
 export interface Handover {
-  /** That of the giver, which may have been removed. */
+  /** The ID of the source service, which may have been removed. */
   readonly id: string;
   readonly meta: Meta | null;
-  /** The giver's name, stack and team. */
+  /** The source service's name, stack and team. */
   readonly annotations: Annotations | null;
-  /** The giver's address on the proxy's network. Null if it hands over no site. */
+  /** The source service's address on the proxy's network. Null if it hands over no site. */
   readonly virtualIp: VirtualIp | null;
   readonly clientPolicy: ClientPolicy | null;
   readonly passages: readonly Passage[];
-  /** The options of the giver's sites, always with the id of its certificate. Null if it hands over no site. */
+  /** The options of the source service's sites, always with the id of its certificate. Null if it hands over no site. */
   readonly https: Https | null;
 }
 

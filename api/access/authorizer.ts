@@ -20,7 +20,7 @@ import { forbidden, RequestError } from "../request-error.ts";
 import { LOOK_AGAIN_MS, type AccessFile } from "./access-file.ts";
 import type { Credentials } from "./access-list.ts";
 import { actingPerson, NO_TEAM } from "./acting.ts";
-import type { HeldServices } from "./held-services.ts";
+import type { AuthorizedServices } from "./authorized-services.ts";
 import { hasRightsOf, hasRole, LOCAL, type NodeLogin, type Person } from "./person.ts";
 import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
@@ -141,14 +141,14 @@ export class Authorizer {
 
   /**
    * Authorises an open request again each second. Destroys its `answer`, such as a stream of logs or a terminal, once
-   * `person` has lost rights or one of the services in `held`, or if that cannot be ruled out.
+   * `person` has lost rights or one of the services in `authorized`, or if that cannot be ruled out.
    */
-  guard(person: Person, held: HeldServices, answer: Writable): void {
+  guard(person: Person, authorized: AuthorizedServices, answer: Writable): void {
     const identify = this.#identities.get(person);
     if (!identify || (person.isLocal && !person.accessToken) || answer.destroyed) return;
     const isAllowed = async (): Promise<boolean> =>
       hasRightsOf(await identify(person.team ?? ""), person) &&
-      !(await held.isAnyLost(() => this.#control(), this.#call()));
+      !(await authorized.isAnyLost(() => this.#control(), this.#call()));
     const look = async (): Promise<void> => {
       if (!(await isAllowed().catch(() => false))) answer.destroy();
     };

@@ -129,7 +129,7 @@ class ScopeCheck {
           this.#refuse(`${why} (see "swarm invite NAME --project ${shellWord(stack)}")`, reason)
       : this.#refuse;
     this.#ownLabels(service.spec?.annotations?.labels ?? {}, "the service", refuse);
-    this.#request.held?.add(service.id, this.#person.label);
+    this.#request.authorized?.add(service.id, this.#person.label);
     this.#subject = replicaOf(service, 1);
     return service;
   }
@@ -214,7 +214,7 @@ class ScopeCheck {
     this.#subject = task;
     if (this.#person.label !== "")
       this.#ownLabels(await this.#labelsOf(task), "the task's service");
-    this.#request.held?.add(task.serviceId, this.#person.label);
+    this.#request.authorized?.add(task.serviceId, this.#person.label);
     return task;
   }
 

@@ -25,23 +25,23 @@ export async function boundVolumes(request: ApiRequest, task: Task): Promise<rea
     .map(({ source }) => `the volume ${source}, which binds a directory or device`);
 }
 
-/** Holds the team's services that have one of `names`, if any are given, and all `labels`. */
-async function hold(
+/** Makes the request end when the team loses one of its services that have one of `names`, if any are given, and all `labels`. */
+async function watchOwners(
   request: ApiRequest,
   names: readonly string[],
   labels: readonly string[] = [],
 ): Promise<void> {
-  const { person, held, consistency, call } = request;
+  const { person, authorized, consistency, call } = request;
   if (!person.team) return;
   const filter = make("ListFilter", { names, labels: [person.label, ...labels] });
   const { services } = await request
     .control()
     .listServices({ filter, page: null, consistency }, call);
-  for (const { id } of services) held?.add(id, person.label);
+  for (const { id } of services) authorized?.add(id, person.label);
 }
 
 /** Makes a member's request end when their team loses a service that uses the volume `name`. */
-export async function holdVolume(request: ApiRequest, name: string): Promise<void> {
+export async function watchVolumeOwner(request: ApiRequest, name: string): Promise<void> {
   const { person, consistency, call } = request;
   if (!person.team) return;
   const wanted = { consistency, team: person.team };
@@ -49,31 +49,31 @@ export async function holdVolume(request: ApiRequest, name: string): Promise<voi
   const names = copies.flatMap((copy) =>
     copy.name === name ? copy.claims.map(({ service }) => service) : [],
   );
-  if (names.length > 0) await hold(request, names);
+  if (names.length > 0) await watchOwners(request, names);
 }
 
-/** Like {@link holdVolume} for the volume of a backup. A backup outlives its volume, so its service is held too. */
-export async function holdBackup(request: ApiRequest, id: string): Promise<void> {
+/** Like {@link watchVolumeOwner} for the volume of a backup. A backup outlives its volume, so its service is watched too. */
+export async function watchBackupOwner(request: ApiRequest, id: string): Promise<void> {
   const backup = parseBackupId(id);
   if (!backup) return;
-  await holdVolume(request, backup.volume);
-  await hold(request, [backup.service]);
+  await watchVolumeOwner(request, backup.volume);
+  await watchOwners(request, [backup.service]);
 }
 
 /** Makes a member's request end when their team loses a service of the stack `name`. */
-export function holdStack(request: ApiRequest, name: string): Promise<void> {
-  return hold(request, [], [`${STACK_LABEL}=${name}`]);
+export function watchStackOwner(request: ApiRequest, name: string): Promise<void> {
+  return watchOwners(request, [], [`${STACK_LABEL}=${name}`]);
 }
 
 /** Makes a member's request end when their team loses the service `ref`. The leader refuses an unknown or foreign one. */
-export async function holdService(request: ApiRequest, ref: string): Promise<void> {
-  const { person, held, consistency, call } = request;
+export async function watchServiceOwner(request: ApiRequest, ref: string): Promise<void> {
+  const { person, authorized, consistency, call } = request;
   if (!person.team || ref === "") return;
   const { service } = await request
     .control()
     .getService({ ref, consistency, insertDefaults: false }, call)
     .catch(onCode({ service: null }, "not-found"));
-  if (service && ownerOf(service.spec) === person.team) held?.add(service.id, person.label);
+  if (service && ownerOf(service.spec) === person.team) authorized?.add(service.id, person.label);
 }
 
 /** The volumes that a member sees with Docker's API: the team's on all nodes, and its cluster volumes. Undefined for others. */

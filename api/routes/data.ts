@@ -25,7 +25,7 @@ import {
   skippedJson,
 } from "../translate/data.ts";
 import { checkExecs } from "../access/scope.ts";
-import { holdVolume } from "../access/volumes.ts";
+import { watchVolumeOwner } from "../access/volumes.ts";
 import { checkSeen } from "../../model/fingerprint.ts";
 import { findService } from "./services.ts";
 
@@ -119,7 +119,7 @@ export const dataRoutes = {
   },
 
   "POST /skep/v1/volumes/:name/backup": async (request, { name, query, body }) => {
-    await holdVolume(request, name);
+    await watchVolumeOwner(request, name);
     const commandTaskIds =
       request.person.team && body.Command ? await tasksForCommand(request, name, query.node) : [];
     const asked = { stop: body.Stop, command: body.Command, commandTaskIds, force: body.Force };
@@ -127,7 +127,7 @@ export const dataRoutes = {
   },
 
   "POST /skep/v1/volumes/:name/restore": async (request, { name, query, body }) => {
-    await holdVolume(request, name);
+    await watchVolumeOwner(request, name);
     const asked = {
       stop: body.Stop,
       overwrite: body.Overwrite,

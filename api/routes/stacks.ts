@@ -16,7 +16,7 @@ export const stackRoutes = {
 
   "GET /skep/v1/stacks/:name/files": async (request, { name }) => {
     const kept = await readSnapshot(request, name)
-      .then((snapshot) => request.planner.call("keptStackIn", [snapshot], request.call.signal))
+      .then((snapshot) => request.planner.call("storedStackIn", [snapshot], request.call.signal))
       .catch(throwNodeError);
     return json({ ...kept, Warnings: [] });
   },

@@ -18,7 +18,7 @@ import {
   type RestorePlan,
   type StoredBackup,
 } from "../../proto/generated.ts";
-import { holdBackup, holdService, holdStack } from "../access/volumes.ts";
+import { watchBackupOwner, watchServiceOwner, watchStackOwner } from "../access/volumes.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
 import type { RestoreDataRequest } from "../../contract/api/request-types.ts";
@@ -170,12 +170,14 @@ export const volumeBackupRoutes = {
 
   "POST /skep/v1/volume-backups/restore": async (request, { body }) => {
     const restoreData = await restoreWorkOf(request, body);
-    await (body.Stack === "" ? holdService(request, body.Service) : holdStack(request, body.Stack));
+    await (body.Stack === ""
+      ? watchServiceOwner(request, body.Service)
+      : watchStackOwner(request, body.Stack));
     return takeOver(request, { kind: "restoreData", restoreData });
   },
 
   "POST /skep/v1/volume-backups/read": async (request, { query }) => {
-    await holdBackup(request, query.id);
+    await watchBackupOwner(request, query.id);
     return takeOver(request, { kind: "readBackup", readBackup: query });
   },
 
@@ -188,7 +190,7 @@ export const volumeBackupRoutes = {
     takeOver(request, { kind: "backUpService", backUpService: { service, force: body.Force } }),
 
   "POST /skep/v1/stacks/:name/backup": async (request, { name: stack, body }) => {
-    await holdStack(request, stack);
+    await watchStackOwner(request, stack);
     return takeOver(request, { kind: "backUpStack", backUpStack: { stack, force: body.Force } });
   },
 

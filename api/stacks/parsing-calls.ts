@@ -6,7 +6,7 @@ import { readEdit } from "./read-edit.ts";
 import { readStack } from "./read-stack.ts";
 
 export const PARSER = {
-  /** @param snapshot has the kept files, if the request is an edit of them */
+  /** @param snapshot has the stored files, if the request is an edit of them */
   readDeployment: (call: StackCall, snapshot: StackSnapshot | undefined): ReadDeployment =>
     pack(
       readDeployment(call, () =>

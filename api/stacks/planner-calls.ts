@@ -1,7 +1,7 @@
 /** The pure functions that the planner's thread runs. Their arguments and results are data. */
 import { deserialize, serialize } from "node:v8";
 import { planStackRollback } from "../../manager/stacks/planner/plan-rollback.ts";
-import { keptStackIn } from "../../manager/stacks/planner/read-kept.ts";
+import { storedStackIn } from "../../manager/stacks/planner/read-stored-compose.ts";
 import {
   lookupsFor,
   planStack,
@@ -49,5 +49,5 @@ export const PLANNER = {
   planStack: (packed: Packed, findings: Findings): Draft | StackQuestions =>
     planStack(unpack(packed), findings),
   planStackRollback,
-  keptStackIn,
+  storedStackIn,
 };

@@ -1,6 +1,6 @@
-/** Loads a stack's kept files, and the edited files of a request, with the inputs of the last deployment. */
+/** Loads a stack's stored files, and the edited files of a request, with the inputs of the last deployment. */
 import { relative } from "node:path/posix";
-import { MAIN_SCOPE, type StackInputs, keptProject } from "../../compose/inputs.ts";
+import { MAIN_SCOPE, type StackInputs, storedProject } from "../../compose/inputs.ts";
 import type { Stack } from "../../compose/load.ts";
 import { hiddenValue, placeholdersIn, unknownValue } from "../../compose/placeholder.ts";
 import { ProblemsError } from "../../compose/problems.ts";
@@ -14,7 +14,7 @@ import type { Decoded } from "../route-input.ts";
 import { readStack, variablesOf } from "./read-stack.ts";
 import { IMAGE_LABEL } from "../../contract/api/labels.ts";
 import type { StackSnapshot } from "../../contract/stack-changes.ts";
-import { keptAt } from "../../manager/stacks/planner/read-kept.ts";
+import { storedComposeAt } from "../../manager/stacks/planner/read-stored-compose.ts";
 import type { StackEdit } from "../../manager/stacks/planner/deployment.ts";
 
 type Body = Decoded<StackRequest>;
@@ -58,14 +58,14 @@ function refuseChanged(path: string): never {
 function fallbackOf(inputs: StackInputs, directory: string, images: Images): Fallback {
   const { Variables, Texts, Directory, Paths } = inputs;
   return {
-    project: Paths && keptProject(Paths, directory, refuseChanged),
+    project: Paths && storedProject(Paths, directory, refuseChanged),
     variable: (name, scope) => own(own(Variables, scope), name) ?? own(Variables[MAIN_SCOPE], name),
     text: (path) => own(Texts, relative(directory, path)) ?? own(Texts, relative(Directory, path)),
     image: (service) => images.get(service),
   };
 }
 
-/** The request that deployed the kept files, without its variables and other files. */
+/** The request that deployed the stored files, without its variables and other files. */
 function baseBody(body: Body, Files: readonly KeptFile[], inputs: StackInputs): Body {
   const { Directory, Profiles, AllowPrivileged } = inputs;
   const ComposeFiles = Files.map(({ Path }) => Path);
@@ -161,16 +161,16 @@ export function readEdit(
 ): { readonly stack: Stack; readonly edit: StackEdit } {
   const { Name: name, Services: services } = snapshot;
   const { Base: revision, Revert: revert, Unset } = body;
-  const kept = keptAt(snapshot, revision);
-  if (!kept) return { stack: readStack(name, body), edit: { revision, revert, base: undefined } };
+  const stored = storedComposeAt(snapshot, revision);
+  if (!stored) return { stack: readStack(name, body), edit: { revision, revert, base: undefined } };
   const images = imagesOf(
     name,
     services.map(({ Spec }) => Spec),
   );
-  const { inputs, needed } = kept.Inputs
-    ? { inputs: kept.Inputs, needed: [] }
-    : recoverInputs(name, body, kept.Files, images);
-  const deployed = { ...baseBody(body, kept.Files, inputs), Files: [...needed, ...kept.Files] };
+  const { inputs, needed } = stored.Inputs
+    ? { inputs: stored.Inputs, needed: [] }
+    : recoverInputs(name, body, stored.Files, images);
+  const deployed = { ...baseBody(body, stored.Files, inputs), Files: [...needed, ...stored.Files] };
   const base = readStack(name, deployed, {
     ...fallbackOf(inputs, inputs.Directory, images),
     isDeployed: true,
@@ -208,7 +208,7 @@ export function readEdit(
       revision,
       revert,
       repeated,
-      baseVersions: kept.Versions,
+      baseVersions: stored.Versions,
       base: withEarlierNames(base, inputs, new Set()),
     },
   };

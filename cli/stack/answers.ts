@@ -1,4 +1,4 @@
-/** The user's answers to what a deployment cannot know: from flags, or asked on a terminal. */
+/** Collects the user's answers to a deployment's questions, from flags or from prompts on a terminal. */
 import type { DeployOptions } from "../../client/stack/deploy.ts";
 import { ALL_VOLUMES, type StackQuestion } from "../../contract/api/stack-types.ts";
 import { cancelled } from "../../lib/abort.ts";
@@ -9,7 +9,7 @@ import { printable } from "../render/printable.ts";
 
 export type Answers = Pick<DeployOptions, "data" | "shared" | "handOver" | "handsOverRenamed">;
 
-/** `share` answers another question than `keep` and `leave`, so both may apply to one volume. */
+/** `given` with one more answer. `share` answers a different question from `keep` and `leave`, so one volume may have both. */
 export function withAnswer(given: Answers, subject: string, answer: string): Answers {
   const { data, shared = [], handOver = [] } = given;
   if (answer === "keep" || answer === "leave")
@@ -33,7 +33,7 @@ export function answersIn(flags: {
   return answers;
 }
 
-/** Undefined if the user declines. */
+/** Prompts for one question. Returns the answer, or undefined if the user declines. */
 async function askOne(
   { Kind, Subject }: StackQuestion,
   context: Context,
@@ -78,8 +78,8 @@ export async function ask(
 }
 
 /**
- * On a terminal, asks before data is left behind or uploaded, and before backups or a site end. A script goes on, and the doctor
- * repeats what it was told. Returns whether a person or `--yes` has agreed.
+ * On a terminal, asks before data is left behind or uploaded, and before backups or a site end. A script continues
+ * without asking, and `swarm doctor` reports the effects later. Returns whether a person or `--yes` has agreed.
  */
 export async function confirmEffects(
   isRisky: boolean,

@@ -46,7 +46,7 @@ export interface ApplyFlags {
   readonly resolveImage?: ResolveImage;
   /** Whether services of profiles that are off stay, even with `prune`. */
   readonly sparesInactive?: boolean;
-  /** When the command began, by the monotonic clock. Its time is then part of the result. */
+  /** When the command began, by the monotonic clock. If set, the elapsed time is printed at the end. */
   readonly startedAtMs?: number;
   /** Seconds after which the services must run. @default no limit */
   readonly waitTimeout?: number;
@@ -74,8 +74,8 @@ function shownText(plan: StackPlan): string {
 }
 
 /**
- * Shows the plan of a stack, or deploys it and waits until it runs. With `asking`, or for a change of mode, the plan is
- * shown first, and applies only if nothing has changed since.
+ * Shows the plan of a stack, or deploys the stack and waits until it runs. With `asking`, or for a change of mode, the
+ * plan is shown for confirmation first, and is deployed only if nothing has changed since.
  */
 export async function applyStack(
   api: Api,
@@ -149,14 +149,17 @@ async function watch(
   const created = deployed.filter(({ IsNew }) => IsNew).map(({ ID }) => ID);
   await noteImageVolumeWaits(api, created, context);
   await watchSites(api, name, context);
-  // Like Compose, and unlike `docker stack deploy`, it does not exit with 0 if it has not seen the result.
+  // In Compose mode, Ctrl-C before the result gives a non-zero exit status, as in Compose and unlike `docker stack deploy`.
   if (compose) context.signal.throwIfAborted();
   if (startedAtMs === undefined || context.signal.aborted) return;
   const seconds = (context.clock.monotonic() - startedAtMs) / 1_000;
   context.out.write(`Done in ${seconds.toFixed(1)} s.\n`);
 }
 
-/** Advises a rollback only if it is possible and changes a service. The swarm may have rolled back all of them by itself. */
+/**
+ * The advice to roll back; undefined unless a rollback is possible and would change a service. The managers may have
+ * rolled back every service already.
+ */
 async function wayBack(api: Api, stack: string): Promise<string | undefined> {
   const asked = send(api, "POST /skep/v1/stacks/:name/rollback", { name: stack, body: {} });
   const plan = await asked.catch(onCode(undefined));
@@ -165,14 +168,17 @@ async function wayBack(api: Api, stack: string): Promise<string | undefined> {
   return `Return the whole stack to ${target}: swarm stack rollback ${stack}`;
 }
 
-/** The services of the files, which an earlier deployment has written. */
+/** The services of the files, as entries for `watch` if an earlier deployment has already written them all. */
 async function unchanged(api: Api, { name, services }: Stack): Promise<readonly Deployed[]> {
   const live = await listServices(api, stackFilters(name), false);
   const ids = new Map(live.map(({ ID, Spec }) => [Spec.Name, ID]));
   return services.map(({ Name = "" }) => ({ ID: ids.get(Name) ?? Name, Name, Changed: false }));
 }
 
-/** Points out the services that would leave their data behind. That takes several nodes, and the policy `start-empty`. */
+/**
+ * Points out the services that would start without their data if their node is lost. That needs several nodes, and the
+ * volume policy `start-empty`.
+ */
 async function noteUnpinned(
   api: Api,
   { services, compose }: Stack,
@@ -182,7 +188,7 @@ async function noteUnpinned(
   if (unpinned.length === 0) return;
   const { Swarm } = await patiently(() => send(api, "GET /info"), workOf(api, context));
   if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm)) return;
-  // The deployment has made these sticky.
+  // While a 0.6.0 manager can lead, the planner labels the services of a Compose project as sticky.
   if (compose && mayLackDefaultPolicy(Swarm)) return;
   for (const spec of unpinned)
     context.err.write(

@@ -2,11 +2,12 @@
 import type { Node } from "../../contract/api/types.ts";
 import { architectureOf } from "../../lib/architecture.ts";
 
-/** Without a variant, `arm` means version 7. */
+/** The platform variants of older ARM architectures. Without a variant, `arm` means version 7. */
 const VARIANTS: Readonly<Record<string, string>> = { armv5tel: "/v5", armv6l: "/v6" };
 
 /**
- * The platform of the user's engine if an active node has it, or else that of most of them. Undefined if no node tells.
+ * The platform to build for: that of the user's engine if an active node has it, or else that of most active nodes.
+ * Undefined if no node reports one.
  * @param own the architecture of the user's engine
  */
 export function nodesPlatform(
@@ -35,7 +36,7 @@ interface PlaceFacts {
   readonly hasLocalNeed: boolean;
 }
 
-/** With `node-if-allowed`, the user's engine builds if the user's role may not build on a node. */
+/** Where to build. `node-if-allowed` falls back to the user's engine if the user's role may not build on a node. */
 export function placeOf(facts: PlaceFacts): "here" | "node" | "node-if-allowed" | "nowhere" {
   const { hasEngine, isForeign, isNeededHere, hasLocalNeed } = facts;
   if (!hasEngine) return hasLocalNeed ? "nowhere" : "node";

@@ -25,8 +25,9 @@ import {
 import { makeImages } from "./make-images.ts";
 
 /**
- * What a command may build: every image, those that the swarm lacks, or none. With `existing`, a missing one is an error.
- * `needed` builds as `missing` does, for a command that deploys no service, and so does not say which images are kept.
+ * Which images a command builds: `all`, the `missing` ones that the swarm lacks, or `none`. `existing` builds none,
+ * and a missing image is an error. `needed` is `missing` for a command that deploys no service, and so prints nothing
+ * about reused images.
  */
 export type Building = "all" | "missing" | "needed" | "none" | "existing";
 
@@ -54,7 +55,7 @@ function announced(what: string, { pin, taggedAtMs }: Built, { err }: Context): 
   return pin;
 }
 
-/** The pin for a container that is not deployed: that of the last build, unless that was rolled back. */
+/** The image for a container that is not deployed: the last build, or the image that it ran last if that build was rolled back. */
 async function lastGood(
   { api, stack, context }: Facts,
   { Name: service = "" }: ServiceSpec,
@@ -64,7 +65,7 @@ async function lastGood(
   const ran = await findRolledBackTo(api, stack, { service, container }, built);
   if (!ran) return announced(service, built, context);
   const { built: earlier } = await findTagged(api, ran, built.pin.image);
-  // The record does not tell a rollback from a service that was removed before the build.
+  // The stack's record cannot distinguish a rollback from a service that was removed before the build.
   const fate = "was rolled back, or never reached it";
   context.err.write(
     earlier
@@ -74,7 +75,10 @@ async function lastGood(
   return (earlier ?? built).pin;
 }
 
-/** Names the services that are built alike and keep different images, as after a release that failed for only one of them. */
+/**
+ * Warns about services that have the same build but keep different images, as after a release that failed for only one
+ * of them.
+ */
 function tellUneven({ builds = [], services }: Stack, { err }: Context): void {
   const pinned = services.filter((spec) => imageOf(spec).includes("@"));
   for (const alike of groupBy(builds, recipeOf).values()) {
@@ -94,7 +98,7 @@ const UNBUILT_ADVICE: Partial<Record<Building, string>> = {
   none: "A plan does not show new code, which swarm up --build would release",
 };
 
-/** Tells a user who deploys that these did not get the code of the folder. */
+/** Tells the user that `names` were not rebuilt from the folder's code, and how to change that. */
 function tellUnbuilt(
   what: string,
   names: readonly string[],
@@ -124,7 +128,10 @@ async function findPrebuilt(
   return prebuilt;
 }
 
-/** For each container with one of the `images`: the deployed build, unless `swarm compose build` has made one since. */
+/**
+ * The known image for each container whose image is in `images`: the deployed build, unless `swarm compose build` has
+ * made a newer one.
+ */
 async function knownPins(
   facts: Facts,
   spec: ServiceSpec,
@@ -150,7 +157,7 @@ async function knownPins(
 
 type KnownPins = ReadonlyMap<ServiceSpec, Map<string, Pin | undefined>>;
 
-/** Takes away the pins of images that no node has. Returns the names of those images. */
+/** Removes from `known` the pins of images that no node has any more. Returns the names of those images. */
 async function unpinLost({ api, context }: Facts, known: KnownPins): Promise<ReadonlySet<string>> {
   const pins = [...known.values()].flatMap((own) => [...own.values()]);
   const lost = await findLost(api, new Set(pins.flatMap((pin) => pin?.image ?? [])));
@@ -165,15 +172,15 @@ async function unpinLost({ api, context }: Facts, known: KnownPins): Promise<Rea
   return names;
 }
 
-/** By the images' names. */
+/** The images that were `found` on a node and those that were `made` now, by name. */
 interface Obtained {
   readonly found: ReadonlyMap<string, Built>;
   readonly made: ReadonlyMap<string, Pin>;
 }
 
 /**
- * For the images of `builds` that no registry has: what a node has under that name, or else a new build. What has the name of a
- * `lost` image is another build, and may be much older.
+ * Gets the images of `builds` that no registry has: the image that a node has under that name, or else a new build. A
+ * `lost` image is always rebuilt, since a node's image of that name is another build and may be much older.
  */
 async function obtain(
   facts: Facts,
@@ -206,10 +213,14 @@ async function obtain(
       context.err.write(`The image ${image} has not been built yet. swarm up builds it.\n`);
     return { found, made: new Map() };
   }
-  // The project's tag follows, or a deployment after swarm down would return to the older build.
+  // Move the project's tag to the new build, or a deployment after `swarm down` would return to the older one.
   const tags = new Map([...prebuilt.keys()].map((image) => [image, projectTag(stack.name, image)]));
-  const wish = { builds: due, project: stack.allBuilds ?? stack.builds ?? [], secondNames: tags };
-  return { found, made: await makeImages(api, wish, context) };
+  const request = {
+    builds: due,
+    project: stack.allBuilds ?? stack.builds ?? [],
+    secondNames: tags,
+  };
+  return { found, made: await makeImages(api, request, context) };
 }
 
 /** Returns the stack with its services pinned to their built images. */

@@ -17,7 +17,7 @@ export interface Built {
 
 export interface Found {
   readonly built: Built | undefined;
-  /** Whether a node that may have a newer one did not answer. */
+  /** Whether a node, which may have a newer build, did not answer. */
   readonly isPartial: boolean;
 }
 
@@ -29,12 +29,18 @@ export interface User {
   readonly pin: Pin | undefined;
 }
 
-/** The second name that `swarm compose build` gives an image. Unlike the first, no other project moves it. */
+/**
+ * The second tag that `swarm compose build` gives an image. It is unique to the project, so no other project's build
+ * can move it.
+ */
 export function projectTag(stack: string, image: string): string {
   return buildTag(image, digestOf(`${stack} ${nameIn(image)}`));
 }
 
-/** The image that last got the name `tag` on a node, pinned as `image`. None for a role that may not list images. */
+/**
+ * The image that was most recently tagged `tag` on a node, pinned under the name of `image`. Finds none for a role
+ * that may not list images.
+ */
 export async function findTagged(api: Api, tag: string, image: string): Promise<Found> {
   const found = await listImages(api, tag).catch(onCode(undefined, "denied"));
   const all = (found?.Images ?? []).map(({ ID, OS, Architecture, TaggedAt = "" }) => ({
@@ -46,8 +52,8 @@ export async function findTagged(api: Api, tag: string, image: string): Promise<
 }
 
 /**
- * Those of the `pinned` images that came from no registry, and that no node has any more. One that a silent node may have is not
- * lost, and neither is one that the user may not list.
+ * The `pinned` images that came from no registry, and that no node has any more. An image does not count as lost if a
+ * node that may have it did not answer, or if the user may not list images.
  */
 export async function findLost(
   api: Api,
@@ -81,7 +87,10 @@ export function usersOf(services: readonly Service[], name: string): readonly Us
   );
 }
 
-/** Whether the container's image was last chosen before `built` was made. A rollback or a failed release comes after its build. */
+/**
+ * Whether `built` is newer than the last change of the container's image. A rollback comes after the build that it
+ * undoes, so that build is not deployed again.
+ */
 export async function isBehind(api: Api, user: User, built: Built): Promise<boolean> {
   const { service, container, pin } = user;
   if (pin?.image === built.pin.image) return false;
@@ -95,8 +104,8 @@ export async function isBehind(api: Api, user: User, built: Built): Promise<bool
 }
 
 /**
- * For a container of a service that was removed: the image that it ran last, if `built` was deployed and the container did not
- * keep it. Only a stack with data, a site or a team still has its release history.
+ * The image that a removed service's container ran last, if `built` was deployed and then rolled back; otherwise
+ * undefined. Only a stack with data, a site or a team keeps its release history after its removal.
  */
 export async function findRolledBackTo(
   api: Api,
@@ -112,9 +121,9 @@ export async function findRolledBackTo(
   const last = Releases.at(-1);
   const wasDeployed = Releases.some(({ Images }) => Images.includes(image));
   if (!last || !wasDeployed || Date.parse(last.At) < built.taggedAtMs) return undefined;
-  // A release does not show that the managers have rolled a service back, but its last spec does.
+  // The release history does not show that the managers rolled a service back, but the service's last spec does.
   const spec = Removed.findLast(({ Name }) => Name === service);
-  // A release does not say whose each image is, so it counts only if no service has kept the build.
+  // A release lists images without their services, so it is used only if no service has kept the build.
   const released = last.Images.includes(image) ? [] : last.Images;
   const ran = [imageOf(containersIn(spec).get(container)), ...released].find(
     (one) => one.includes("@") && nameIn(one) === nameIn(image),

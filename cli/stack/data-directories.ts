@@ -26,17 +26,17 @@ import { dataWorkOf } from "../data/data-work.ts";
 import type { CopiedDirectory, LocalFacts, VolumeCopy } from "../../contract/api/stack-types.ts";
 import { engineArchive } from "./engine-volumes.ts";
 
-/** The copies that the swarm knows, also those on nodes that are down. */
+/** The volume copies that the swarm knows, including those on nodes that are down. */
 export async function knownVolumes(api: Api): Promise<readonly NodeVolume[]> {
   return (await send(api, "GET /skep/v1/volumes")).Volumes;
 }
 
-/** One that cannot be listed is not known to be empty. */
+/** Whether `path` exists and is not an empty directory. A path that cannot be listed counts as having files. */
 function hasFiles(path: string): boolean {
   return existsSync(path) && tryOr(() => readdirSync(path).length > 0, true);
 }
 
-/** Whether a new volume would differ from it, as from one that was prepared for a container's user. */
+/** Whether the path's owner or mode differs from that of a new volume, as when it was prepared for a container's user. */
 function hasOwnAccess(path: string): boolean {
   const stat = statSync(path, { throwIfNoEntry: false });
   return stat !== undefined && (stat.uid !== 0 || (stat.mode & 0o777) !== 0o755);
@@ -58,7 +58,7 @@ export function readPaths({
 /** A file below `path` that has changed after that time; empty if there is none. */
 async function newerFile(path: string, atMs: number, { env, signal }: Context): Promise<string> {
   const since = `${new Date(atMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
-  // Every fresh clone has new copies of the files that only keep an empty directory in Git.
+  // Ignore the placeholder files that keep an empty directory in Git, since every fresh clone makes them look new.
   const others = [".gitkeep", ".gitignore", ".keep"].flatMap((name) => ["!", "-name", name]);
   const command = [
     "find",
@@ -85,25 +85,28 @@ export async function changedSinceCopy(
   return Number.isFinite(copiedMs) ? newerFile(Path, copiedMs + 1_000, context) : "";
 }
 
-/** The `docker` command has one exit status for every failure. */
+/** Matches the message, because the `docker` command has the same exit status for every failure. */
 function isDenied(message: string): boolean {
   return message.includes("permission denied");
 }
 
-/** Before a first deployment. Files that Compose's containers are writing to would be copied in a broken state. */
+/**
+ * Refuses a first deployment with data while the project still runs under Docker Compose: files that its containers
+ * are writing would be copied in a broken state.
+ */
 export async function checkComposeIsDown(
   name: string,
   hasData: boolean,
   { env, signal, err }: Context,
 ): Promise<void> {
-  // The containers of tasks have the project's label too.
+  // The containers of swarm tasks have the project's label too, so the task label is printed to tell them apart.
   const command = [
     "docker",
     "ps",
     `--filter=label=${COMPOSE_PROJECT_LABEL}=${name}`,
     `--format=task={{.Label "${TASK_ID_LABEL}"}}`,
   ];
-  // Without the program, or while its engine is off, Compose runs nothing here.
+  // If `docker` is missing or its engine is off, Compose cannot be running here.
   const ran = await tryProgram(command, { env, signal }).catch(
     onErrno(undefined, "ENOENT", "EACCES"),
   );
@@ -117,7 +120,10 @@ export async function checkComposeIsDown(
   err.write(`Note: ${text}\n`);
 }
 
-/** The file, or the directory, as a tar stream, with the subpaths that it lacks. A stream that ends with an error is not committed. */
+/**
+ * The file or directory as a tar stream, with empty directories for the subpaths that it lacks. A stream that ends
+ * with an error is not committed.
+ */
 async function* archiveOf(
   { From, Path: path = "", Subpaths: subpaths = [] }: VolumeCopy,
   { env, signal }: Context,
@@ -127,7 +133,7 @@ async function* archiveOf(
   try {
     const missing = subpaths.filter((one) => !existsSync(join(path, one))).map((one) => `./${one}`);
     for (const one of missing) mkdirSync(join(empty, one), { recursive: true });
-    // Every tar can follow a link, but each renames a file in its own way.
+    // Rename the file through a symlink: every tar can follow links, but the options for renaming differ.
     if (isFile) symlinkSync(path, join(empty, FILE_SUBPATH));
     const parts = isFile
       ? ["-h", "-C", empty, `./${FILE_SUBPATH}`]
@@ -135,7 +141,7 @@ async function* archiveOf(
           ...(existsSync(path) ? ["-C", path, "."] : []),
           ...(missing.length > 0 ? ["-C", empty, ...missing] : []),
         ];
-    // The variable keeps macOS from adding files with its own attributes.
+    // `COPYFILE_DISABLE` keeps the tar of macOS from adding `._*` files for extended attributes.
     const options = { env: { ...env, COPYFILE_DISABLE: "1" }, signal };
     const tar = startProgram(["tar", "--numeric-owner", "-cf", "-", ...parts], options);
     yield* tar.child.stdout as Readable;
@@ -160,7 +166,10 @@ async function nodeFor(api: Api, { Volume, Linked, Placement }: VolumeCopy): Pro
   throw failedPrecondition(`no node can have the volume ${Volume}: ${Explanation}`);
 }
 
-/** Refuses to start on a volume that nothing uses, if the folder has gone on since, as it does under Compose. */
+/**
+ * Refuses to deploy on an unused volume if the project's directory has newer files, as after the project has run under
+ * Compose again.
+ */
 export async function mustNotBeNewer(
   api: Api,
   { Path: path, Volume: volume }: CopiedDirectory,
@@ -170,7 +179,7 @@ export async function mustNotBeNewer(
     query: { name: volume, size: true },
   });
   const changedMs = Math.max(...Volumes.map(({ ChangedAt = "" }) => Date.parse(ChangedAt)));
-  // A copy keeps the times of files to the second. Nothing is known of a node that is down.
+  // The time is unknown if the node is down. The margin below allows for copies, which keep file times only to the second.
   if (!Number.isFinite(changedMs)) return;
   const newer = await newerFile(path, changedMs + 2_000, context);
   if (newer === "") return;
@@ -180,7 +189,7 @@ export async function mustNotBeNewer(
   );
 }
 
-/** A tar archive of a volume as the engine creates it. Nodes refuse one without any entry. */
+/** A tar archive of an empty volume, with the root directory as the engine creates it. Nodes refuse an archive without entries. */
 async function* emptyArchive(): AsyncIterable<Uint8Array> {
   const { packed } = await import("../../contract/volume-archive/tar-entries.ts");
   yield* packed([{ header: { name: "./", type: "directory", mode: 0o755, uid: 0, gid: 0 } }]);
@@ -191,10 +200,13 @@ function bytesOf(copy: VolumeCopy, context: Context): AsyncIterable<Uint8Array> 
   return copy.From === "engine" ? engineArchive(copy.Volume, context) : archiveOf(copy, context);
 }
 
-/** Creates the volume, whole or not at all. Returns false if the user may not do that, and can do without. */
+/**
+ * Creates the volume with its content, completely or not at all. Returns false if the user may not do that and the
+ * copy is optional.
+ */
 export async function copyVolume(api: Api, copy: VolumeCopy, context: Context): Promise<boolean> {
   using work = dataWorkOf(api, context, {});
-  // The route is that of a restore, but the user has asked for none.
+  // The upload uses the route for restores, so its last step is renamed: the user has asked for no restore.
   const onProgress = (progress: WorkProgress): void =>
     work.onProgress(progress.Step === "restored" ? { ...progress, Step: "created" } : progress);
   try {

@@ -27,14 +27,17 @@ import { stackWorkOf } from "./stack-work.ts";
 
 type WithWork<T> = T & { readonly Local: LocalWork };
 
-/** The requests of one command about one project. A manager decides; this asks the user, copies local data and shows. */
+/**
+ * One command's requests to plan and deploy a project. A manager makes all decisions; this class prompts the user,
+ * uploads local data and prints.
+ */
 export class Deployment {
   readonly #work: StackWork;
   readonly #stack: Stack;
   readonly #context: Context;
-  /** The notes in whose place a warning was given. */
+  /** The server's notes that are not printed, because `#warnOfChanges` has given a stronger warning instead. */
   readonly #replaced = new Set<string>();
-  /** They grow by the user's answers. */
+  /** The options of the requests. The user's answers are added to them. */
   #options: LocalOptions;
 
   private constructor(api: Api, stack: Stack, options: LocalOptions, context: Context) {
@@ -67,7 +70,7 @@ export class Deployment {
     return this.#send("deploy");
   }
 
-  /** Says what a user has to know even without a plan. */
+  /** Prints the effects that are not routine, for a deployment whose plan is not shown. */
   announce(effects: readonly PlanEffect[]): void {
     for (const { Weight, Text } of effects) if (Weight !== "routine") this.#work.onWarning(Text);
   }
@@ -98,7 +101,7 @@ export class Deployment {
     return reply;
   }
 
-  /** On a terminal, sends the request again with the answers to its questions. */
+  /** Sends the request. If the reply has questions, asks them on the terminal and sends it again. */
   async #send(
     action: "plan" | "deploy",
   ): Promise<WithWork<PlannedStack> | WithWork<DeployedStack>> {
@@ -123,7 +126,10 @@ export class Deployment {
     }
   }
 
-  /** Somebody may expect a changed file to reach its volume, so that is a warning every time. */
+  /**
+   * Warns on every deployment if a copied directory has changed since, because the user may expect the change to reach
+   * the volume.
+   */
   async #warnOfChanges({ Directories }: LocalWork): Promise<void> {
     for (const directory of Directories) {
       const newer = await changedSinceCopy(directory, this.#context);

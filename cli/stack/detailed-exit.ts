@@ -14,7 +14,10 @@ export function detailedExitFlag(): Option {
   );
 }
 
-/** Runs a deployment. With the flag, a failure that says nothing about the files has a status of its own. */
+/**
+ * Runs a deployment. With `--detailed-exit`, a failure that a retry may fix, and that says nothing about the files,
+ * exits with 75.
+ */
 export async function withDetailedExit<T>(
   { detailedExit }: { readonly detailedExit?: boolean },
   { err }: Context,

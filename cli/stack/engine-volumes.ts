@@ -1,4 +1,4 @@
-/** Copies the named volumes that Compose has left on a machine that is no node. They are only read. */
+/** Copies the named volumes that Docker Compose has left on the client's machine. The volumes are only read. */
 import { Readable } from "node:stream";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
@@ -32,7 +32,7 @@ export async function* engineArchive(
     if ((await copy.exit) !== 0)
       throw failedPrecondition(`volume ${volume} could not be copied: ${copy.messages()}`);
   } finally {
-    // Also after Ctrl-C.
+    // No abort signal here, so that the clean-up also runs after Ctrl-C.
     const cleanUp = { env, timeoutMs: CLEAN_UP_LIMIT_MS };
     await tryProgram(["docker", "rm", container], cleanUp);
     await tryProgram(["docker", "rmi", image], cleanUp);

@@ -3,7 +3,10 @@ import { statSync } from "node:fs";
 import { hostname } from "node:os";
 import { tryOr } from "../../lib/errno.ts";
 
-/** Inodes are used again, so only one with a time of birth identifies a folder. Empty without that. */
+/**
+ * An identity for a folder that survives a rename. Inode numbers are reused, so it includes the birth time. Empty if
+ * the file system has none.
+ */
 export function identityOf(path: string): string {
   const { ino, birthtimeNs } = tryOr(() => statSync(path, { bigint: true }), undefined) ?? {};
   if (!birthtimeNs) return "";

@@ -22,7 +22,7 @@ function warn(texts: readonly string[], { err }: Context): void {
 }
 
 /**
- * Only advice, so it never fails a deployment that has succeeded.
+ * Prints notes about the volumes that images declare. They are only advice, so an error here never fails a deployment.
  * @param known the notes that held before the deployment, which are left out
  */
 export async function noteImageVolumes(

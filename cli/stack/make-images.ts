@@ -40,7 +40,7 @@ type Pins = ReadonlyMap<string, Pin>;
 /** A build in the user's engine. */
 interface Result {
   readonly upload: NonNullable<ImagePush["upload"]>;
-  /** One of them is the swarm's ID for it, unless the builder has told only the engine's. */
+  /** The image's possible IDs. One is the ID that the swarm uses, unless the builder has reported only the engine's. */
   readonly ids: readonly string[];
 }
 
@@ -52,11 +52,11 @@ interface Local {
   readonly contextName: string | undefined;
 }
 
-export interface Wish {
+export interface BuildRequest {
   readonly builds: readonly Build[];
-  /** All builds of the project. A node makes those too that `builds` are made from. */
+  /** All builds of the project. A node also builds those that are base images of `builds`. */
   readonly project: readonly Build[];
-  /** Further names on the node, by the images' names. */
+  /** An additional tag on the node for some images, by the image's name. */
   readonly secondNames: ReadonlyMap<string, string>;
   /** Those of `builds` that also go to their registries, from the user's engine. @default none */
   readonly pushed?: readonly Build[];
@@ -68,7 +68,7 @@ interface Order {
   /** The images that the swarm gets, each with its second name if it has one. */
   readonly names: ReadonlyMap<string, string | undefined>;
   readonly pushed: readonly Build[];
-  /** For builds that name none. */
+  /** The platform for builds that name none. */
   readonly platform: string | undefined;
 }
 
@@ -90,7 +90,7 @@ function withPlatform(build: Build, fallback: string | undefined): Build {
   return { ...build, options: [...build.options, `--platform=${platform}`] };
 }
 
-/** Gives one node each image. The others fetch it when they need it. Further names of an image send no data. */
+/** Uploads each image to one node. Other nodes fetch it when they need it. Further tags of an image send no data. */
 async function distribute(
   { api, names }: Order,
   results: ReadonlyMap<string, Result>,
@@ -107,7 +107,8 @@ async function distribute(
         `your engine does not have the new build of ${name}: another command has replaced it, or the builder has not loaded it. Try again, if need be after: docker buildx use default`,
       );
     const { upload, ids } = result;
-    // A push takes a connection of its own. One with a second name also has to give that a new time.
+    // Skip the push if the swarm has the image, since a push needs a new connection. An image with a second tag is
+    // always pushed, to renew that tag's time.
     const { built } = second ? {} : await findTagged(api, name, name);
     if (built && ids.some((id) => built.pin.image.endsWith(`@${id}`))) {
       pins.set(name, built.pin);
@@ -122,7 +123,10 @@ async function distribute(
   return pins;
 }
 
-/** The legacy builder would copy what this file leaves out. For a node, the client applies it. */
+/**
+ * The name of the build's `DOCKERFILE.dockerignore`, if it exists. The legacy builder ignores that file, and would
+ * copy what it excludes.
+ */
 function ownIgnoreFile(build: Build): string | undefined {
   const name = `${dockerfileOf(build)}.dockerignore`;
   return isAbsolute(build.context) && existsSync(join(build.context, name)) ? name : undefined;
@@ -148,14 +152,14 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
   }
   const own =
     builder === "legacy" ? context : { ...context, env: { ...env, DOCKER_BUILDKIT: "1" } };
-  // Without this, a separate builder keeps its result, and the engine's older image would be released.
+  // Without `--load`, a separate builder keeps its result, and the engine's older image would be released.
   const load = builder === "buildx" ? ["--load"] : [];
   const results = new Map<string, Result>();
   await runBuilds(order.jobs, own, async ({ build, images, bases }, inner, log) => {
     inner.err.write(`Building ${images.join(", ")}\n`);
     const whole = withSecrets(withPlatform(build, order.platform), "here");
     using result = buildResult(join(tmpdir(), `skep-${randomUUID()}`), builder === "buildx");
-    // After `docker buildx install`, docker would use the selected builder, which may not see the bases.
+    // After `docker buildx install`, docker would use the selected builder, which may not see base images in the engine.
     const isInside = builder === "buildx" && bases.length > 0 && !env["BUILDX_BUILDER"];
     const settings = { ...result.env, ...(isInside && { BUILDX_BUILDER: contextName }) };
     const options = [...whole.options, ...result.options, ...load];
@@ -166,7 +170,7 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
     if (!upload) return;
     for (const image of images) results.set(image, { upload, ids: [upload.image.ID, ...ids] });
   });
-  // Only now, so that a failed build leaves the swarm with no half of a release.
+  // Upload only after all builds have succeeded, so that the swarm never gets half a release.
   const pins = await distribute(order, results, context);
   for (const build of order.pushed)
     await pushToRegistry(build, results.get(build.image)!.upload.image.ID, context);
@@ -181,7 +185,7 @@ async function makeOnNode({ api, jobs, names, platform }: Order, context: Contex
     const image = await buildOnNode(api, { ...job, build }, inner, log);
     for (const name of job.images) if (names.has(name)) built.set(name, image);
   });
-  // Only now, because the next deployment takes what has the second names.
+  // Add the second tags only after all builds have succeeded, because the next deployment uses the images with those tags.
   using work = dataWorkOf(api, context, {});
   const silent = { ...work, onProgress: (): void => {} };
   const pins = new Map<string, Pin>();
@@ -199,8 +203,8 @@ async function makeOnNode({ api, jobs, names, platform }: Order, context: Contex
 }
 
 /** Returns the pins by the images' names. All builds run in one place, because one may need the image of another. */
-export async function makeImages(api: Api, wish: Wish, context: Context): Promise<Pins> {
-  const { builds, project, secondNames, pushed = [] } = wish;
+export async function makeImages(api: Api, request: BuildRequest, context: Context): Promise<Pins> {
+  const { builds, project, secondNames, pushed = [] } = request;
   const isNeededHere = pushed.length > 0;
   if (builds.length === 0) return new Map();
   const { env, signal, err } = context;
@@ -215,7 +219,7 @@ export async function makeImages(api: Api, wish: Wish, context: Context): Promis
       : send(api, "GET /nodes").catch(onCode([], "denied")),
   ]);
   const { platform, isForeign = false } = nodesPlatform(nodes, engine?.architecture) ?? {};
-  // What a node has under the name of a base need not be the user's last build of it.
+  // A node builds the base images too, because its image of that name may not be the user's last build.
   const nodeJobs = planBuilds(builds, readDockerfile, project);
   const bound = nodeJobs.find(({ build }) => localNeed(build))?.build;
   const hasEngine = engine !== undefined;

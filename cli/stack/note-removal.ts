@@ -6,7 +6,10 @@ import { serviceName } from "../../contract/views/swarm.ts";
 import { isInComposeMode } from "../../contract/views/mode.ts";
 import { sitesIn } from "../../contract/sites/site-option.ts";
 
-/** Says what stays of services that have been removed, and what rests until they are deployed again. */
+/**
+ * After a stack's services are removed, says that its volumes stay, and which backups and sites pause until the next
+ * deployment.
+ */
 export function noteRemoval(
   stack: string,
   services: readonly Service[],

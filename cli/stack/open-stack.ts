@@ -16,7 +16,10 @@ async function composeStacks(api: Api): Promise<ReadonlySet<string>> {
   return new Set(specs.map(({ Labels }) => Labels?.[STACK_LABEL] ?? ""));
 }
 
-/** Reads a stack in the mode that was asked for or that it has, and gives it its built images. `adjust` comes before the builds. */
+/**
+ * Reads a stack in the requested mode, or else in its deployed mode, and pins its built images. `adjust` is applied
+ * before the builds.
+ */
 export async function openStack(
   command: SwarmCommand,
   {
@@ -28,7 +31,7 @@ export async function openStack(
   adjust: (stack: Stack) => Stack = (stack) => stack,
 ): Promise<{ readonly api: Api; readonly stack: Stack }> {
   const opening = apiOf(command, context);
-  // Errors in the files come first. If the swarm does not answer now, the deployment checks the mode again.
+  // Connection errors are ignored here, so that errors in the files are reported first. The deployment checks the mode again.
   const remembered = await opening
     .then((api) => (source.compose === undefined ? composeStacks(api) : undefined))
     .catch(() => undefined);

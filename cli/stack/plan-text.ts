@@ -95,7 +95,7 @@ function taskLines(spec: ServiceSpec, plan: ServicePlan, present: Places): reado
   const added =
     [...placed.values()].reduce((total, tasks) => total + tasks, 0) + Waiting - Replaced;
   const leaving = [...present].map(([node, tasks]) => Math.max(0, tasks - (placed.get(node) ?? 0)));
-  // The replaced tasks are known only if all are replaced.
+  // The plan does not say which tasks are replaced, so moves can be counted only if all are.
   const isAll = Kept + Removed + Waiting === 0;
   const moved = isAll ? leaving.reduce((total, tasks) => total + tasks, 0) : 0;
   const parts = [
@@ -183,7 +183,7 @@ function serviceLines({
 }
 
 export function isEmpty({ Objects, Services, Removed, Effects }: StackPlan): boolean {
-  // Keeping a volume under a new name changes only the stack's record.
+  // Reusing a volume under a new name is a change too, although it changes only the stack's record.
   const isKept = Effects.some(({ Action }) => Action === "hand-over");
   return Objects.length + Services.length + Removed.length === 0 && !isKept;
 }

@@ -55,7 +55,8 @@ export async function readStack(
   const load = (compose: boolean): Promise<Stack> =>
     loadFiles(loadStack, name, { ...source, compose }, context, unnamed);
   let isCompose = source.compose ?? remembered.has(name);
-  // Only the files tell which stack this is. If they are wrong in that mode, the other one reports why.
+  // Without a name, the files must be loaded to learn which stack this is. If they are invalid in Compose mode, the
+  // other mode is used and reports its errors.
   if (source.compose === undefined && name === "" && remembered.size > 0)
     isCompose = await load(true).then(
       (stack) => remembered.has(stack.name),
@@ -88,7 +89,10 @@ function rereading({ readFile }: Context): Context["readFile"] {
   };
 }
 
-/** Node.js has no exact name for such a working directory, and cannot give one to tar or docker. The project's files would seem to be missing. */
+/**
+ * Refuses a folder whose path is not UTF-8. Node.js cannot represent it exactly or pass it to tar or docker, so the
+ * project's files would seem to be missing.
+ */
 function mustBeUtf8(directory: string): void {
   if (hasRawBytes(directory) || (directory.includes("\uFFFD") && !existsSync(directory)))
     throw invalid(`the path of the project's folder is not UTF-8: rename or move ${directory}`);
@@ -135,7 +139,10 @@ export async function loadFiles<T>(
   return readFilesWith(load, files, options, rereading(context));
 }
 
-/** The files in `COMPOSE_FILE`, which may also be set in the project's `.env`, or in the files that replace that. Unlike in Compose, `.env` still counts if those do not set it, as deployed projects rely on. */
+/**
+ * The files listed in `COMPOSE_FILE`, from the environment, `--env-file` or the project's `.env`. Unlike in Compose,
+ * `.env` still counts if `--env-file` does not set the variable, because deployed projects rely on that.
+ */
 async function filesOfVariable(
   { envFile = [], projectDirectory = "." }: StackSource,
   { env, readFile }: Context,
@@ -156,7 +163,10 @@ async function firstThere(names: readonly string[], context: Context): Promise<s
   return undefined;
 }
 
-/** Compose merges an override file by itself. It usually holds settings for development, so other stacks get it only on request. */
+/**
+ * Finds the default Compose files. Compose mode merges an override file, as Compose does. Other stacks get it only on
+ * request, since it usually holds development settings.
+ */
 async function findComposeFiles(
   isCompose: boolean,
   source: StackSource,

@@ -1,4 +1,4 @@
-/** Runs the jobs of a plan side by side, and decides what the user sees of them. */
+/** Runs build jobs in parallel, and decides which of their output the user sees. */
 import type { BuildJob } from "../../compose/build-plan.ts";
 import { optionValues } from "../../compose/build.ts";
 import { linked } from "../../lib/abort.ts";
@@ -10,8 +10,9 @@ import type { Context, Output } from "../context.ts";
 const PARALLEL_BUILDS_MAX = 3;
 
 /**
- * The first failure cancels the other jobs. A job's `log` is shown if it fails. It is shown at once if `--progress` or
- * `BUILDKIT_PROGRESS` asks for it, or on a terminal if there is only one job. Then the jobs take turns.
+ * The first failure cancels the other jobs. A job's `log` is shown only if it fails, unless `--progress` or
+ * `BUILDKIT_PROGRESS` asks for it, or there is only one job on a terminal. Jobs whose logs are shown run one at a
+ * time.
  */
 export async function runBuilds(
   jobs: readonly BuildJob[],

@@ -19,7 +19,7 @@ function stepText({ Action, Kind, Name, ID }: StackStep): string {
   }
 }
 
-/** Work on a stack that prints each of its steps, and each warning once: a plan and its deployment have the same. */
+/** A work context that prints each step, and each warning only once, since a plan and its deployment return the same warnings. */
 export function stackWorkOf(api: Api, context: Context): StackWork {
   const work = workOf(api, context);
   const told = new Set<string>();

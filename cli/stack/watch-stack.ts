@@ -23,17 +23,17 @@ const EXIT_FAILED = 1;
 interface StackWatch {
   /** Whether the user asked for a rollback. @default false */
   readonly isRollback?: boolean;
-  /** The stack, if the services are one. @default they are not */
+  /** The name of the stack, if the services form one. @default none */
   readonly stack?: string;
   /** Whether the user is in the folder of `stack`, where its short names work. @default false */
   readonly isInProject?: boolean | undefined;
-  /** After this time it fails, and the deployment goes on. @default no limit */
+  /** After this time the command fails, while the deployment continues. @default no limit */
   readonly limitSeconds?: number | undefined;
   /** Without a terminal, prints only what happens to the services, and no totals. @default false */
   readonly isBrief?: boolean;
   /** Called if all services run, before the lines that say so. */
   readonly beforeResult?: (() => Promise<void>) | undefined;
-  /** Gives a line that is printed unless all services run. */
+  /** Returns advice on rolling back, which is printed unless all services run. */
   readonly wayBack?: () => Promise<string | undefined>;
 }
 
@@ -95,7 +95,7 @@ export async function watchStack(
   }
 }
 
-/** Says which sites and ports the services that had them before still serve. */
+/** One sentence for each site and port that its old service still serves in a handover. */
 async function stillServed(api: Api, name: string): Promise<readonly string[]> {
   const found = await send(api, "GET /skep/v1/stacks/:name", { name }).catch(onCode(undefined));
   return (found?.Handovers ?? []).map((text) => `${text}.`);
@@ -168,7 +168,7 @@ function viewOf(services: readonly ServiceProgress[], changed: ReadonlySet<strin
   };
 }
 
-/** The view without what is no event: totals, services that nothing happens to, and counts of 0. A line without text is not printed. */
+/** The brief view for output without a terminal. It leaves out totals, services to which nothing happens, and counts of 0. */
 function eventsOf(
   services: readonly ServiceProgress[],
   changed: ReadonlySet<string>,

@@ -9,7 +9,7 @@ export const SPLIT_ADVICE: string =
   "split the stack into several, which can share an external network. That changes the names of its volumes, " +
   'so they would start empty: give each named volume its present name with "name:"';
 
-/** The size of `Files`, and of `Previous`. */
+/** The size limit of a record's `Files`, and of its `Previous`. */
 export const RECORD_TEXT_BYTES_MAX = 1_000 << 10;
 
 /** The entries of `Inferred` for the order of updates and of rollbacks. */
@@ -21,7 +21,7 @@ export const ORDER_FIELDS = {
 /** Where the settings of a service came from. */
 export interface RecordedService {
   readonly Name: string;
-  /** The labels for sites and backups that the files have. Its others were set beside the files. */
+  /** The site and backup labels that came from the files. The service's other such labels were set outside the files. */
   readonly Written?: readonly string[];
   /** The fields that Skep has chosen because the files do not set them, such as `UpdateConfig.Order`. */
   readonly Inferred?: readonly string[];
@@ -33,7 +33,7 @@ export interface RecordedService {
 export interface RecordedVolume {
   /** The name that follows from the files. */
   readonly Name: string;
-  /** The volume with the data. It differs from `Name` after the data was kept through a rename. */
+  /** The volume with the data. It differs from `Name` if the old volume was reused after a rename. */
   readonly Volume: string;
   readonly Subpath?: string;
   /** The project's directory that it stands for, on the machine that deployed it. */
@@ -52,16 +52,16 @@ export interface StackNotice {
   readonly At?: string;
 }
 
-/** A folder from which a stack was deployed, and has its name. */
+/** A folder from which a stack was deployed, and after which it is named. */
 export interface StackFolder {
   readonly Path: string;
-  /** It stays the same when the folder is renamed, and differs for a copy. */
+  /** Identifies the folder: it stays the same when the folder is renamed, and differs for a copy. */
   readonly Identity: string;
 }
 
 /** What a deployment records. */
 export interface StackRecordSpec {
-  /** JSON with the kept files. Its format is internal. */
+  /** JSON with the stored Compose files. Its format is internal. */
   readonly Files?: string;
   /** JSON with what a rollback returns to. Its format is internal. */
   readonly Previous?: string;
@@ -88,13 +88,13 @@ export interface StackRelease {
   readonly At: string;
   readonly Person: string;
   readonly Images: readonly string[];
-  /** Its kept Compose files, each as `PATH@DIGEST`. Viewers do not get them. */
+  /** The release's Compose files, each as `PATH@DIGEST`. Viewers do not get them. */
   readonly Files?: readonly string[];
   /** `done` stays so until a rollback undoes it, unless a service keeps crashing in the first hour. A `stopped` release is judged when its services are started. A `superseded` one was followed by another before it had a result. The result of one from 0.6.0 may be `unknown`. */
   readonly State: ReleaseState;
   /** Why it has failed, or has rolled itself back. */
   readonly Reason?: string;
-  /** It is the last one that has rolled out, and the latest release is this one or was rolled back. */
+  /** Whether this is the last release that has rolled out, and the latest release is either this one or was rolled back. */
   readonly IsServing?: boolean;
   /** For a rollback, the number of the release that it returns to. */
   readonly ReturnsTo?: number;
@@ -116,27 +116,27 @@ export interface StackRecord extends StackRecordSpec {
 /** Who wrote `Previous`, and when. */
 export interface StackWriter {
   readonly At: string;
-  /** Absent if it was converted from a config. The record of changes says who created that. */
+  /** Absent if `Previous` was converted from a config. The record of changes says who created that config. */
   readonly Person?: string;
   readonly ConfigID?: string;
   readonly ConfigName?: string;
 }
 
 export interface FoundStack {
-  /** Absent if the stack has none that the caller may read. */
+  /** Absent if the stack has no record that the caller may read. */
   readonly Record?: StackRecord;
   /** The team that had the Compose project at its last deployment. Absent for a caller who is limited to a team or a label. */
   readonly Team?: string;
   /** @deprecated Always true. Without it, the previous release's `swarm` keeps a stack's files in configs instead of the record. */
   readonly CanStore: boolean;
-  /** A sentence for each site and port that the service which had it before still serves. */
+  /** One sentence for each site and port that its old service still serves in a handover. */
   readonly Handovers?: readonly string[];
 }
 
 /** One change of a service, with the rights and checks of Docker's route for it. */
 export interface StackWrite {
   readonly Action: "create" | "update" | "remove";
-  /** Unless it is created: the service, and its version as it was read. */
+  /** For `update` and `remove`: the service's ID. `Version` is the version at which the client read it. */
   readonly ID?: string | undefined;
   readonly Version?: number | undefined;
   readonly Spec?: ServiceRequest | undefined;

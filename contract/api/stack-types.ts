@@ -4,7 +4,7 @@ import type { ServiceSpec } from "./service-types.ts";
 import type { ServicePlan } from "./skep-types.ts";
 import type { RecordedVolume, StackFolder, StackRelease } from "./stack-record-types.ts";
 
-/** The revision of a stack that has no kept files. */
+/** The revision of a stack that has no stored files. */
 export const NO_REVISION = "none";
 
 /** When to query the registry for an image's digest. */
@@ -49,13 +49,13 @@ export interface StackRequest {
   readonly NoRecreate?: NoRecreate;
   /** The stack may enter or leave Compose mode. */
   readonly ChangesMode?: boolean;
-  /** Sites beside those in the files, like `web=shop.example.com:8000`; by default those of the last deployment. */
+  /** Sites in addition to those in the files, like `web=shop.example.com:8000`; by default those of the last deployment. */
   readonly Https?: readonly string[];
-  /** Options of sites beside the files, like `web.password=users`; by default those of the last deployment. */
+  /** Site options in addition to those in the files, like `web.password=users`; by default those of the last deployment. */
   readonly HttpsOptions?: readonly string[];
-  /** The services that may be removed because another one would write to their storage. */
+  /** The services that may be removed if another service would write to their storage. */
   readonly HandOver?: readonly string[];
-  /** Whether all services that have a new name may be removed for that reason. */
+  /** Whether every renamed service may be removed when its successor would write to its storage. */
   readonly HandsOverRenamed?: boolean;
   /** Like `share` in `Data`, for volumes that have another answer there. */
   readonly Shared?: readonly string[];
@@ -69,13 +69,14 @@ export interface StackRequest {
    * In Compose mode, such a deployment is refused without an answer.
    */
   readonly Data?: Labels;
-  /** When to query the registry for an image's digest; `always` by default, and `changed` with the `Base` of kept files. */
+  /** When to query the registry for an image's digest; `always` by default, and `changed` with the `Base` of stored files. */
   readonly ResolveImage?: ResolveImage;
   /** The ID of a plan. Nothing is deployed if the plan has changed since. */
   readonly Planned?: string;
   /**
-   * The `Revision` of the kept files that were edited, or `none` for a new stack. The request is refused with 409 if the stack has
-   * another one. Only the difference from those files is deployed, and what the request omits is as at the last deployment.
+   * The `Revision` of the stored files that were edited, or `none` for a new stack. The request is refused with 409 if
+   * the stack has another revision. Only the difference from those files is deployed, and what the request omits is as
+   * at the last deployment.
    */
   readonly Base?: string;
   /** With `Base`: also undoes changes that were made to the services outside the files. */
@@ -93,13 +94,13 @@ export interface LocalFacts {
   readonly FilledPaths?: readonly string[];
   /** The data directories whose owner or mode differs from that of a new volume. */
   readonly OwnedPaths?: readonly string[];
-  /** The project's volumes that its Docker Engine has, from Compose. */
+  /** The project's volumes that Docker Compose has left in the client's Docker Engine. */
   readonly EngineVolumes?: readonly string[];
-  /** It has an engine, whose volumes could not be listed. */
+  /** The client has a Docker Engine, but its volumes could not be listed. */
   readonly IsEngineUnreadable?: boolean;
   /** The client has done the `LocalWork` of the plan in `Planned`. */
   readonly IsReady?: boolean;
-  /** The volumes that it has created for that. They count as missing, so that the plan stays the same. */
+  /** The volumes that the client has created for the plan. The planner treats them as missing, so that the plan stays the same. */
   readonly Copied?: readonly string[];
 }
 
@@ -118,7 +119,7 @@ export interface KeptInputs {
   readonly AllowPrivileged: boolean;
   /** The names of the variables. */
   readonly Variables: readonly string[];
-  /** The other files, from `Directory`. */
+  /** The paths of the other files that the deployment read, relative to `Directory`. */
   readonly Paths: readonly string[];
 }
 
@@ -127,7 +128,7 @@ export interface KeptStack {
   readonly Files: readonly KeptFile[];
   /** The `Base` for an edit of these files. */
   readonly Revision: string;
-  /** Absent if only the Compose files were kept. */
+  /** Absent if only the Compose files were stored. */
   readonly Inputs?: KeptInputs;
 }
 
@@ -200,7 +201,7 @@ export interface PlanEffect {
     | "leave-behind"
     | "end"
     | "overwrite";
-  /** The service that has it afterwards, or else the one that had it. */
+  /** The service that has the subject afterwards, or else the one that had it. */
   readonly Service: string;
   /** The volume or path, the schedule, the site's name and path, or the revision that is overwritten. */
   readonly Subject: string;
@@ -250,7 +251,7 @@ export interface FileProblem {
   readonly Message: string;
 }
 
-/** What only the user can say. */
+/** A question that the user must answer before the deployment can be planned. */
 export interface StackQuestion {
   /**
    * `keep`, `leave` and `share` ask for that answer in `Data`, and `remove` for an entry in `HandOver`. `choose` asks for `keep` or
@@ -274,7 +275,7 @@ export interface VolumeCopy {
   readonly Subpaths?: readonly string[];
   /** Only an owner and a mode would be copied, so a role that may not copy can do without. */
   readonly IsOptional?: boolean;
-  /** It belongs on the node of these volumes. If there are none yet, it belongs where `Placement` would run. */
+  /** The volume belongs on the node of these volumes. If none of them exists yet, it belongs where `Placement` would run. */
   readonly Linked: readonly string[];
   readonly Placement: ServiceSpec;
 }
@@ -294,7 +295,7 @@ export interface LocalWork {
   readonly IsFirst: boolean;
   /** The stack enters or leaves Compose mode. */
   readonly ChangesMode: boolean;
-  /** Whether a `risky` effect is not the answer to a question. */
+  /** Whether the plan has a `risky` effect that the user has not already chosen by answering a question. */
   readonly IsRisky: boolean;
   /** A sentence about each anonymous volume whose files would be lost. */
   readonly LostFiles: readonly string[];
@@ -330,7 +331,10 @@ export interface RollbackRequest {
   readonly Planned?: string | undefined;
   /** Also undoes later changes, stops jobs, or returns to a release that has failed. */
   readonly Force?: boolean | undefined;
-  /** Nobody has agreed to the plan. It is refused if a mount would get other data, and the doctor repeats its effects. */
+  /**
+   * No person has confirmed the plan. The rollback is then refused if a mount would get other data, and `swarm doctor`
+   * reports its effects.
+   */
   readonly Unattended?: boolean;
 }
 

@@ -13,7 +13,8 @@ const WORDS: Readonly<Record<string, string>> = {
 /** A dependency of a service of `stack` in words: `waits until db is healthy`. */
 export function dependencyText({ Service, Condition, Met }: DependencyStatus, stack = ""): string {
   const name = shortName(Service, stack);
-  // `Met` only says that tasks may start, and the replacement of a task waits for no job. So it does not tell a job's result.
+  // `Met` only says that tasks may start, which is also true for a replacement task that skips the job. So it does not
+  // mean that the job has completed.
   if (Met && Condition === "completed") return `no longer waits for ${name}`;
   return `${Met ? "" : "waits until "}${name} ${WORDS[Condition] ?? Condition}`;
 }

@@ -40,7 +40,7 @@ export function holdingOfNode({ id, attachments }: Node): Holding {
   return { owner: `node/${id}`, kind: "node", nodeId: id, addresses: addressesOf(attachments) };
 }
 
-/** A giver keeps its address on the proxy's network until its hand-over ends, even if it was removed. */
+/** A handover's source service keeps its address on the proxy's network until the handover ends, even if it was removed. */
 export function holdingOfService(
   { id, endpoint }: Pick<Service, "id" | "endpoint">,
   view: StoreView,

@@ -154,7 +154,7 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
   const virtualIps: VirtualIp[] = [];
   const hasVirtual = spec.mode === EndpointSpecMode.VIP;
   const task = service.spec?.task ?? null;
-  // A giver that gets a site back does so at the address that the proxies still use.
+  // A handover's source service that gets a site back does so at the address that the proxies still use.
   const kept = state.view.handover.get(service.id)?.virtualIp ?? [];
   const known = (service.endpoint?.virtualIps ?? []).concat(kept);
   for (const { network } of overlaysOf(state.view, task, usesIngress(spec))) {

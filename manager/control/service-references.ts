@@ -102,13 +102,13 @@ export function checkPorts(
   view: StoreView,
   spec: ServiceSpec,
   selfId: string,
-  survey?: Survey,
+  references?: References,
 ): void {
   const wanted = new Map<number, PortConfig>();
   for (const port of publishedPorts(spec.endpoint?.ports)) wanted.set(portKey(port), port);
   if (wanted.size === 0) return;
-  const others = survey
-    ? new Set(wanted.keys().flatMap((key) => survey.portUsers.get(key) ?? []))
+  const others = references
+    ? new Set(wanted.keys().flatMap((key) => references.portUsers.get(key) ?? []))
         .values()
         .flatMap((id) => [view.service.get(id) ?? []].flat())
     : view.service.all();
@@ -184,8 +184,11 @@ function dependenciesOf(view: StoreView, name: string): readonly string[] {
   return service?.spec?.dependsOn.map(({ serviceName }) => serviceName) ?? [];
 }
 
-/** What the checks of many services ask about all services. A search for each of them would take quadratic time. */
-export interface Survey {
+/**
+ * Facts about all services that the checks of each service need. They are computed once, since a search for each
+ * service would take quadratic time.
+ */
+export interface References {
   readonly hasNoCycle: boolean;
   readonly tasks: number;
   /** The ids of services, by {@link portKey}. */
@@ -193,7 +196,7 @@ export interface Survey {
 }
 
 /** @param view has the services called `names` with the specs that are to be checked */
-export function surveyOf(view: StoreView, names: readonly string[]): Survey {
+export function referencesOf(view: StoreView, names: readonly string[]): References {
   const lower = (all: readonly string[]): readonly string[] => all.map((one) => one.toLowerCase());
   const portUsers = new Map<number, string[]>();
   for (const service of view.service.all())
@@ -231,7 +234,7 @@ function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
 /**
  * Checks a service's references against the state. Returns its spec with network names replaced by ids.
  * @param selfId the id of the service itself; empty for a new one
- * @param survey that of the state with this spec
+ * @param references computed from the state that includes this spec
  * @throws SwarmError `not-found`, `invalid`, `failed-precondition`
  */
 export function checkReferences(
@@ -239,22 +242,22 @@ export function checkReferences(
   { members }: RaftStatus,
   spec: ServiceSpec,
   selfId: string,
-  survey?: Survey,
+  references?: References,
 ): ServiceSpec {
   const resolved = resolveNetworks(view, behindProxy(view, spec));
   const before = view.service.get(selfId)?.spec ?? null;
-  checkSize(view, resolved, before, survey?.tasks);
+  checkSize(view, resolved, before, references?.tasks);
   checkOwnPorts(view, members, resolved, before);
   checkNoneNetwork(resolved);
   checkNativeNetworks(view, resolved);
   checkFixedAddresses(view, resolved, selfId);
-  checkPorts(view, resolved, selfId, survey);
+  checkPorts(view, resolved, selfId, references);
   checkRestrictedPorts(resolved);
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))
     throw failedPrecondition("service needs ingress network, but no ingress network is present");
   checkSecretsAndConfigs(view, resolved);
   checkSecretValues(view, resolved);
-  if (!survey?.hasNoCycle) checkNoCycle(view, resolved);
+  if (!references?.hasNoCycle) checkNoCycle(view, resolved);
   checkSites(view, resolved, selfId);
   return resolved;
 }

@@ -24,7 +24,7 @@ import { checkVersion, type ControlModules } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { withStepRetried } from "./retry-step.ts";
 import { checkPreviousSpec, specOfRevision, withRevision } from "./revisions.ts";
-import { checkReferences, resolveNetworks, type Survey } from "./service-references.ts";
+import { checkReferences, resolveNetworks, type References } from "./service-references.ts";
 import { behindProxy } from "./sites/service-sites.ts";
 import {
   firstJobStatus,
@@ -55,7 +55,7 @@ interface Writer {
   /** The state to check against. It has the service as it is stored. */
   readonly view: StoreView;
   /** @default the checks search all services of `view` */
-  readonly survey?: Survey;
+  readonly references?: References;
   /** Those of `view`. @default they are added up */
   readonly usages?: Usages;
 }
@@ -151,14 +151,14 @@ export function updateDraft(
 
 /** Checks a draft, and adds it to the transaction. */
 export function writeDraft(tx: Transaction, draft: Draft, writer: Writer): Service {
-  const { modules, call, view, survey, usages } = writer;
+  const { modules, call, view, references, usages } = writer;
   const { stored, isRollback } = draft;
   const timeMs = modules.clock.now();
   const wanted = withScheduleNoted(draft.service, stored, timeMs);
   const traceparent = traceparentOf(call);
   const spec =
     wanted.spec &&
-    checkReferences(view, modules.raft.status(), wanted.spec, stored?.id ?? "", survey);
+    checkReferences(view, modules.raft.status(), wanted.spec, stored?.id ?? "", references);
   if (!stored) {
     assert(spec, "a new service has a spec");
     const service: Service = {

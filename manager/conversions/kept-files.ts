@@ -1,4 +1,4 @@
-/** Derives from a stack's kept files what releases before 0.6.0 did not record about its services and volumes. */
+/** Derives from a stack's stored files what releases before 0.6.0 did not record about its services and volumes. */
 import { resolve } from "node:path/posix";
 import type { Labels } from "../../contract/api/base-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
@@ -12,7 +12,7 @@ import { make } from "../../proto/codec.ts";
 import type { ServiceSpec, StackService, StackVolume } from "../../proto/generated.ts";
 import { writtenIn } from "./written-settings.ts";
 
-/** The fields of the kept files, formats 1 to 4, that are read here. */
+/** The fields of the stored files, formats 1 to 4, that are read here. */
 interface Kept {
   readonly Files?: readonly { readonly Data: string }[];
   readonly Inputs?: {

@@ -27,7 +27,7 @@ function findingsOf(service: Service, facts: Facts): readonly KnownFinding[] {
     const evidence = `set ${Failure.Set}: ${Failure.Reason}${printed}`;
     add("volume-drill-failed", "has failed", evidence, again);
   }
-  // Only admins can read the settings, and the survey for notifications does not read the contents.
+  // Only admins can read the settings, and the examination for notifications does not read the contents.
   const hasRepository = offsite?.Repository !== undefined || offsiteContents?.IsSet;
   if (OffsiteFailure && hasRepository)
     findings.push({

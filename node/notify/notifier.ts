@@ -1,11 +1,11 @@
 import type { Facts } from "../../manager/health/facts.ts";
 import {
-  failedSurvey,
-  leaderlessSurvey,
-  leaderSurvey,
+  failedAlertInput,
+  leaderlessAlertInput,
+  leaderAlertInput,
   QUORUM_HOLDS,
-  type Survey,
-} from "../../manager/health/notices/survey.ts";
+  type AlertInput,
+} from "../../manager/health/notices/alert-input.ts";
 import { linked } from "../../lib/abort.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { Store } from "../../manager/store/store.ts";
@@ -13,9 +13,9 @@ import { senderOf, type Sender } from "../../model/notification.ts";
 import { ownerOf } from "../../model/owner.ts";
 import type { Receiver } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
-import { LedgerFile } from "./ledger-file.ts";
-import { Outbox, type Keeper, type OutboxModules } from "./outbox.ts";
-import { storeKeeper } from "./store-keeper.ts";
+import { NotificationLogFile } from "./log-file.ts";
+import { Outbox, type NotificationLogStore, type OutboxModules } from "./outbox.ts";
+import { replicatedLogStore } from "./replicated-log.ts";
 
 export interface NotifyingManager {
   readonly store: Pick<Store, "view" | "update">;
@@ -44,26 +44,30 @@ function ownSender({ store: { view }, raft }: NotifyingManager): Sender {
 }
 
 /** A team's doctor also shows nodes and shared networks, but its receivers hear only of its own objects. */
-function partOf(team: string, survey: Survey, { store: { view } }: NotifyingManager): Survey {
-  const isOwn = ({ Subject: { Kind, ID } }: Survey["findings"][number]): boolean =>
+function partOf(
+  team: string,
+  input: AlertInput,
+  { store: { view } }: NotifyingManager,
+): AlertInput {
+  const isOwn = ({ Subject: { Kind, ID } }: AlertInput["findings"][number]): boolean =>
     Kind !== "cluster" && Kind !== "node" && ownerOf(view[Kind].get(ID)?.spec) === team;
-  return team === "" ? survey : { ...survey, findings: survey.findings.filter(isOwn) };
+  return team === "" ? input : { ...input, findings: input.findings.filter(isOwn) };
 }
 
 /**
- * Sends findings to receivers. The leader reports all findings and keeps its ledgers in the store. A missing leader
- * is reported by each manager that notices it, with ledgers in a file.
+ * Sends findings to receivers. The leader reports all findings, and saves its notification logs in the store. A
+ * missing leader is reported by each manager that notices it, with notification logs in a file.
  */
 export class Notifier {
   readonly #modules: NotifierModules;
-  readonly #file: LedgerFile;
+  readonly #file: NotificationLogFile;
   /** Outboxes for reporting a missing leader, by receiver. */
   readonly #own = new Map<string, Outbox>();
   #leadership: Leadership | undefined;
 
   constructor(file: string, modules: NotifierModules) {
     this.#modules = modules;
-    this.#file = new LedgerFile(file, modules.log);
+    this.#file = new NotificationLogFile(file, modules.log);
   }
 
   /** Examines the swarm, `elapsedMs` after the last round, and sends what is due. */
@@ -73,47 +77,52 @@ export class Notifier {
     const { leading: term, leaderId } = manager.raft.status();
     const listeners = [...manager.store.view.receiver.all()].filter(({ spec }) => !spec?.heartbeat);
     const owners = new Set(term === 0 ? [] : listeners.map(({ spec }) => ownerOf(spec)));
-    const ofLeader = new Map<string, Survey>();
+    const ofLeader = new Map<string, AlertInput>();
     // Side by side, so that a slow swarm delays the messages by one examination, however many teams there are.
-    using surveys = linked(signal);
+    using examinations = linked(signal);
     await Promise.all(
       [...owners].map(async (team) => {
-        const survey = await this.#survey(leaderSurvey, surveys.signal, team);
-        ofLeader.set(team, partOf(team, survey, manager));
+        const input = await this.#examine(leaderAlertInput, examinations.signal, team);
+        ofLeader.set(team, partOf(team, input, manager));
       }),
     );
-    const ofQuorum = leaderId === 0 ? await this.#survey(leaderlessSurvey, signal) : QUORUM_HOLDS;
+    const ofQuorum =
+      leaderId === 0 ? await this.#examine(leaderlessAlertInput, signal) : QUORUM_HOLDS;
     const receivers = [...manager.store.view.receiver.all()];
     const webhooks = receivers.filter(({ spec }) => !spec?.heartbeat && ownerOf(spec) === "");
     const sender = ownSender(manager);
-    const steps = this.#outboxesOf(webhooks, this.#own, ({ id }) => this.#file.keeper(id)).map(
-      (outbox): readonly [Outbox, Survey] => [outbox, ofQuorum],
+    const steps = this.#outboxesOf(webhooks, this.#own, ({ id }) => this.#file.logStore(id)).map(
+      (outbox): readonly [Outbox, AlertInput] => [outbox, ofQuorum],
     );
     if (term !== 0 && manager.raft.status().leading === term) {
       if (this.#leadership?.manager !== manager || this.#leadership.term !== term)
         this.#leadership = { manager, term, outboxes: new Map() };
       const isLeading = (): boolean => manager.raft.status().leading === term;
-      const keeper = (receiver: Receiver): Keeper =>
-        storeKeeper(receiver, { ...this.#modules, store: manager.store, isLeading });
-      for (const outbox of this.#outboxesOf(receivers, this.#leadership.outboxes, keeper)) {
+      const logStore = (receiver: Receiver): NotificationLogStore =>
+        replicatedLogStore(receiver, { ...this.#modules, store: manager.store, isLeading });
+      for (const outbox of this.#outboxesOf(receivers, this.#leadership.outboxes, logStore)) {
         const { spec } = outbox.receiver;
-        const survey = spec?.heartbeat ? QUORUM_HOLDS : ofLeader.get(ownerOf(spec));
-        if (survey) steps.push([outbox, survey]);
+        const input = spec?.heartbeat ? QUORUM_HOLDS : ofLeader.get(ownerOf(spec));
+        if (input) steps.push([outbox, input]);
       }
     }
     // Node warns of many listeners on an ordinary signal.
     using work = linked(signal);
     await Promise.all(
-      steps.map(([outbox, survey]) => outbox.step(survey, elapsedMs, sender, work.signal)),
+      steps.map(([outbox, input]) => outbox.step(input, elapsedMs, sender, work.signal)),
     );
   }
 
-  async #survey(judge: (facts: Facts) => Survey, signal: AbortSignal, team = ""): Promise<Survey> {
+  async #examine(
+    judge: (facts: Facts) => AlertInput,
+    signal: AbortSignal,
+    team = "",
+  ): Promise<AlertInput> {
     try {
       return judge(await this.#modules.facts(signal, team));
     } catch (error) {
       signal.throwIfAborted();
-      return failedSurvey(messageOf(error));
+      return failedAlertInput(messageOf(error));
     }
   }
 
@@ -121,13 +130,13 @@ export class Notifier {
   #outboxesOf(
     receivers: readonly Receiver[],
     outboxes: Map<string, Outbox>,
-    keeperOf: (receiver: Receiver) => Keeper,
+    logStoreOf: (receiver: Receiver) => NotificationLogStore,
   ): readonly Outbox[] {
     for (const id of outboxes.keys())
       if (!receivers.some((one) => one.id === id)) outboxes.delete(id);
     for (const receiver of receivers)
       if (!outboxes.has(receiver.id))
-        outboxes.set(receiver.id, new Outbox(receiver, keeperOf(receiver), this.#modules));
+        outboxes.set(receiver.id, new Outbox(receiver, logStoreOf(receiver), this.#modules));
     return [...outboxes.values()];
   }
 }

@@ -1,9 +1,9 @@
-import type { Survey } from "../../manager/health/notices/survey.ts";
+import type { AlertInput } from "../../manager/health/notices/alert-input.ts";
 import {
   OPEN_MAX,
   Tracker,
   withoutOpen,
-  type Ledger,
+  type NotificationLog,
 } from "../../manager/health/notices/tracker.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Notice } from "../../contract/api/notify-types.ts";
@@ -27,10 +27,15 @@ const TEXT_CHARS_MAX = 300;
 /** The outcome of a request made since the last save, if any: its error, or empty on success. */
 type Result = string | undefined;
 
-/** Where the ledger of a receiver is kept. */
-export interface Keeper {
-  readonly ledger: Ledger;
-  save(ledger: Ledger, result: Result, signal: AbortSignal, lost?: number): Promise<void>;
+/** Where a receiver's notification log is saved. */
+export interface NotificationLogStore {
+  readonly notificationLog: NotificationLog;
+  save(
+    notificationLog: NotificationLog,
+    result: Result,
+    signal: AbortSignal,
+    lost?: number,
+  ): Promise<void>;
   /** Whether `save` records `lost`, the number of notices given up. If not, none is given up. */
   readonly recordsLoss?: boolean;
 }
@@ -53,11 +58,11 @@ function shortened(finding: Finding): Finding {
  */
 export class Outbox {
   readonly receiver: Receiver;
-  readonly #keeper: Keeper;
+  readonly #logStore: NotificationLogStore;
   readonly #modules: OutboxModules;
   readonly #tracker = new Tracker();
-  #ledger: Ledger;
-  #saved: Ledger;
+  #notificationLog: NotificationLog;
+  #saved: NotificationLog;
   /** Time until the next request may be made. */
   #waitMs = 0;
   #failures = 0;
@@ -71,16 +76,16 @@ export class Outbox {
   #lost = 0;
   #isSaveFailing = false;
 
-  constructor(receiver: Receiver, keeper: Keeper, modules: OutboxModules) {
+  constructor(receiver: Receiver, logStore: NotificationLogStore, modules: OutboxModules) {
     this.receiver = receiver;
-    this.#keeper = keeper;
+    this.#logStore = logStore;
     this.#modules = modules;
-    this.#ledger = this.#saved = keeper.ledger;
+    this.#notificationLog = this.#saved = logStore.notificationLog;
   }
 
-  /** Processes a survey, `elapsedMs` after the previous one, and sends at most one request. */
+  /** Processes the result of a health examination, `elapsedMs` after the previous one, and sends at most one request. */
   async step(
-    survey: Survey,
+    input: AlertInput,
     elapsedMs: number,
     sender: Sender,
     signal: AbortSignal,
@@ -90,10 +95,14 @@ export class Outbox {
       if (this.#waitMs > 0) return;
       return this.#save((await this.#send(undefined, HEARTBEAT_MS, signal)).error, signal);
     }
-    const findings = survey.findings.map(shortened);
-    this.#ledger = this.#tracker.next(this.#ledger, { ...survey, findings }, elapsedMs);
+    const findings = input.findings.map(shortened);
+    this.#notificationLog = this.#tracker.next(
+      this.#notificationLog,
+      { ...input, findings },
+      elapsedMs,
+    );
     await this.#save(undefined, signal);
-    const { queue } = this.#ledger;
+    const { queue } = this.#notificationLog;
     if (queue.length === 0 || this.#waitMs > 0) return;
     const format = this.receiver.spec?.format;
     const message = notificationOf(queue.slice(0, this.#noticesMax), sender, format);
@@ -105,7 +114,7 @@ export class Outbox {
 
   /** The receiver may have refused everything for a while. Findings that it has missed are new again if they last. */
   #onAccepted(sent: number): void {
-    this.#ledger = withoutOpen(this.#ledger, this.#unheard);
+    this.#notificationLog = withoutOpen(this.#notificationLog, this.#unheard);
     this.#unheard = [];
     this.#dequeue(sent);
   }
@@ -118,7 +127,7 @@ export class Outbox {
       this.#failures = 0;
       return;
     }
-    if (++this.#refusals < REFUSALS_MAX || !this.#keeper.recordsLoss) return;
+    if (++this.#refusals < REFUSALS_MAX || !this.#logStore.recordsLoss) return;
     this.#modules.log.error({ receiverId: this.receiver.id }, "notification given up");
     this.#lost++;
     this.#unheard = [...this.#unheard, ...sent].slice(-OPEN_MAX);
@@ -126,7 +135,10 @@ export class Outbox {
   }
 
   #dequeue(notices: number): void {
-    this.#ledger = { ...this.#ledger, queue: this.#ledger.queue.slice(notices) };
+    this.#notificationLog = {
+      ...this.#notificationLog,
+      queue: this.#notificationLog.queue.slice(notices),
+    };
     this.#noticesMax = undefined;
     this.#refusals = 0;
     this.#waitMs = 0;
@@ -151,11 +163,11 @@ export class Outbox {
   }
 
   async #save(result: Result, signal: AbortSignal): Promise<void> {
-    const ledger = this.#ledger;
-    if (ledger === this.#saved && result === undefined) return;
+    const notificationLog = this.#notificationLog;
+    if (notificationLog === this.#saved && result === undefined) return;
     try {
-      await this.#keeper.save(ledger, result, signal, this.#lost);
-      this.#saved = ledger;
+      await this.#logStore.save(notificationLog, result, signal, this.#lost);
+      this.#saved = notificationLog;
       this.#lost = 0;
       this.#isSaveFailing = false;
     } catch (error) {

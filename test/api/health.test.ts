@@ -14,7 +14,10 @@ import type { Role } from "../../contract/routes/route.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { leaderlessSurvey, leaderSurvey } from "../../manager/health/notices/survey.ts";
+import {
+  leaderlessAlertInput,
+  leaderAlertInput,
+} from "../../manager/health/notices/alert-input.ts";
 import { healthFamilies } from "../../node/metrics/findings.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeState, TaskState, UpdateStatusState } from "../../proto/generated.ts";
@@ -205,7 +208,9 @@ describe("GET /skep/v1/health", function () {
     assert.deepEqual(series.toSorted(), expected);
 
     // Receivers get no notes, and each manager reports a missing leader by itself.
-    const sent = [leaderSurvey(facts), leaderlessSurvey(facts)].flatMap(({ findings }) => findings);
+    const sent = [leaderAlertInput(facts), leaderlessAlertInput(facts)].flatMap(
+      ({ findings }) => findings,
+    );
     assert.deepEqual(keysOf(sent), keysOf(Findings.filter(({ Level }) => Level !== "note")));
   });
 

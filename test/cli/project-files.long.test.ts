@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { PROJECT_FOLDER } from "../../cli/stack/project-folder.ts";
 import { send } from "../../client/api.ts";
 import { loadStack } from "../../compose/load.ts";
-import { keptText, parseKept } from "../../compose/kept-files.ts";
+import { storedComposeText, parseStoredCompose } from "../../compose/stored-compose.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type { EngineDescription } from "../../proto/generated.ts";
@@ -83,10 +83,13 @@ describe("the files of a project", function () {
   }
 
   it("are still read and kept in format 3 as release 0.5.0 did", () => {
-    const kept = parseKept(fs.readFileSync(FORMAT_3, "utf8"))!;
+    const kept = parseStoredCompose(fs.readFileSync(FORMAT_3, "utf8"))!;
     rig.write("shop/key.pem", "private", 0o600);
     const stack = loadAsBefore(atob(kept.Files[0]!.Data), "golden");
-    const text = keptText(stack, kept.Versions!).replaceAll(join(rig.root, "shop"), "/srv/shop");
+    const text = storedComposeText(stack, kept.Versions!).replaceAll(
+      join(rig.root, "shop"),
+      "/srv/shop",
+    );
     assert.deepEqual(JSON.parse(text.replaceAll(/"([UG]ID)":\d+/g, '"$1":0')), kept);
     const { Secrets } = stack.services[0]!.TaskTemplate.ContainerSpec!;
     assert.deepEqual(

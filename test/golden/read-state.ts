@@ -19,7 +19,7 @@ import { ChangeRecord } from "../../manager/changes/change-record.ts";
 import { KINDS } from "../../manager/store/schema.ts";
 import { Store } from "../../manager/store/store.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
-import { LedgerFile } from "../../node/notify/ledger-file.ts";
+import { NotificationLogFile } from "../../node/notify/log-file.ts";
 import { NOTIFICATIONS_FILE, StateDir } from "../../node/state-dir.ts";
 import { make } from "../../proto/codec.ts";
 import { openStateDirectory } from "../../raft/shell/offline/state-directory.ts";
@@ -70,8 +70,8 @@ async function readManager(stateDir: string, kek: Uint8Array | null): Promise<ob
   const directory = join(stateDir, "raft");
   const { identity } = openStateDirectory(directory, kek);
   const { view, version } = await readStore(directory, kek);
-  const file = new LedgerFile(join(stateDir, NOTIFICATIONS_FILE), log);
-  const notifications = [...view.receiver.all()].map(({ id }) => file.keeper(id).ledger);
+  const file = new NotificationLogFile(join(stateDir, NOTIFICATIONS_FILE), log);
+  const notifications = [...view.receiver.all()].map(({ id }) => file.logStore(id).notificationLog);
   const marks = [...marksFile(directory, log).load()];
   return { identity, version, objects: objectsOf(view), notifications, marks };
 }

@@ -272,7 +272,7 @@ for (const [kind, at] of [
         assert.equal(stored("web").updateStatus?.state, UpdateStatusState.COMPLETED);
       });
 
-    it("does not go to tasks that the receiver had before", async () => {
+    it("does not go to tasks that the target had before", async () => {
       const staging = (image: string, number: number) =>
         service("green", image, { ...at(number), update: START_FIRST });
       await begin(service("blue", "old", at(81)), staging("staging", 82));
@@ -300,7 +300,7 @@ for (const [kind, at] of [
       assert.deepEqual([reached(81), reached(82), alive()], ["b2", "a2", ["a2", "b2"]]);
     });
 
-    it("reaches a receiver that depends on the giver's new release", async () => {
+    it("reaches a target that depends on the source's new release", async () => {
       const dependsOn = [make("ServiceDependency", { serviceName: "web" })];
       const front = service("front", "slow", { ...at(81), dependsOn });
       await begin(service("web", "old", { ...at(81), update: START_FIRST }));
@@ -314,7 +314,7 @@ for (const [kind, at] of [
     });
 
     if (kind === "site")
-      it("keeps its giver's address from other services", async () => {
+      it("keeps its source's address from other services", async () => {
         await begin(service("web", "old", at(81)));
         await deploy(service("front", "stuck", at(81)));
         await harness.stop();
@@ -329,7 +329,7 @@ for (const [kind, at] of [
         }
       });
 
-    it("is given up after an hour if the receiver never gets ready", async () => {
+    it("is given up after an hour if the target never gets ready", async () => {
       await begin(service("web", "old", at(81)));
       await deploy(service("front", "stuck", at(81)));
       await harness.clock.advance(1_000);
@@ -341,7 +341,7 @@ for (const [kind, at] of [
       assert.deepEqual([alive(), await texts()], [["stuck"], ""]);
     });
 
-    it("stays with the giver when the receiver's update fails and is rolled back", async () => {
+    it("stays with the source when the target's update fails and is rolled back", async () => {
       const update = { ...START_FIRST, failureAction: UpdateConfigFailureAction.ROLLBACK };
       await begin(service("web", "old", at(81)), service("front", "idle", { update }));
       await deploy(service("front", "crashing", { ...at(81), update }));
@@ -361,7 +361,7 @@ for (const [kind, at] of [
     });
 
     for (const update of [null, START_FIRST])
-      it(`returns to the very tasks of a giver that ${update ? "starts" : "stops"} first`, async () => {
+      it(`returns to the very tasks of a source that ${update ? "starts" : "stops"} first`, async () => {
         const web = service("web", "old", { ...at(81), update });
         await begin(web);
         const [task] = harness.running(stored("web").id);
@@ -374,14 +374,14 @@ for (const [kind, at] of [
         );
       });
 
-    it("ends with the receiver's removal", async () => {
+    it("ends with the target's removal", async () => {
       await begin(service("web", "old", at(81)));
       await begin(service("front", "stuck", at(81)));
       await api.removeService({ ref: "front", seen: [] }, call);
       assert.deepEqual([await minute(81), alive()], [["old > nobody"], []]);
     });
 
-    it("does not hold up the drain of the giver's node", async () => {
+    it("does not hold up the drain of the source's node", async () => {
       await begin(service("web", "old", { ...at(81), replicated: { replicas: 2 } }));
       await begin(service("front", "stuck", { ...at(81) }));
       await harness.setAvailability("node1", NodeAvailability.DRAIN);
@@ -389,7 +389,7 @@ for (const [kind, at] of [
     });
 
     for (const remains of [false, true])
-      it(`never keeps a ${remains ? "remaining" : "removed"} giver that writes to the receiver's storage`, async () => {
+      it(`never keeps a ${remains ? "remaining" : "removed"} source that writes to the target's storage`, async () => {
         await begin(service("web", "old", { ...at(81), mounts: WRITER }));
         const front = service("front", "slow", { ...at(81), mounts: WRITER });
         await deploy(front, ...(remains ? [service("web", "new")] : []));
@@ -398,7 +398,7 @@ for (const [kind, at] of [
         assert.ok(!alive().includes("old"));
       });
 
-    it("keeps a giver with storage of its own, until another service wants to write to that", async () => {
+    it("keeps a source with storage of its own, until another service wants to write to that", async () => {
       await begin(service("web", "old", { ...at(81), mounts: WRITER }));
       await begin(service("front", "stuck", at(81)));
       assert.equal(reached(81), "old");
@@ -430,7 +430,7 @@ for (const [kind, at] of [
     });
 
     if (kind === "site")
-      it("keeps the giver until the proxies have the new route, and is no success before", async () => {
+      it("keeps the source until the proxies have the new route, and is no success before", async () => {
         await begin(service("web", "old", at(81)));
         await begin(service("front", "slow", at(81)));
         const { sites } = await api.getProxy(make("GetProxyRequest"), call);
@@ -451,7 +451,7 @@ for (const [kind, at] of [
         assert.deepEqual(alive(), ["slow"]);
       });
     else
-      it("does not keep a port that the receiver needs on its node", async () => {
+      it("does not keep a port that the target needs on its node", async () => {
         await begin(service("web", "old", at(81)));
         await deploy(service("front", "slow", port(81, { publishMode: PublishMode.HOST })));
         assert.deepEqual([view().handover.size, reached(81)], [0, "nobody"]);

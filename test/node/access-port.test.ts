@@ -4,7 +4,7 @@ import type { TlsOptions } from "../../api/listener.ts";
 import { createRoot } from "../../ca/root.ts";
 import { silentLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
-import { AccessPortKeeper } from "../../node/access-port.ts";
+import { AccessPortReconciler } from "../../node/access-port.ts";
 import { make } from "../../proto/codec.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 import { ControlHarness } from "../manager/control/harness.ts";
@@ -35,7 +35,7 @@ describe("the access port of a manager", () => {
       renew(tls);
       return { renew, close: () => void (isClosed = true) };
     };
-    const keeper = new AccessPortKeeper({
+    const reconciler = new AccessPortReconciler({
       ...modules,
       api: { listen },
       manager: () => (isManager ? { ...facts, view: harness.store.view } : undefined),
@@ -43,7 +43,7 @@ describe("the access port of a manager", () => {
 
     for (const days of [0, 0, 31, -1]) {
       clock.set(days * 86_400_000);
-      await keeper.sync();
+      await reconciler.sync();
       assert.equal(Date.parse(served[0]!.validTo) - clock.now(), 90 * 86_400_000);
     }
     assert.equal(served.length, 3);
@@ -53,7 +53,7 @@ describe("the access port of a manager", () => {
       "IP Address:10.0.0.1, DNS:m1, DNS:swarm.test, IP Address:FD00:0:0:0:0:0:0:1",
     );
     isManager = false;
-    assert.deepEqual([await keeper.sync(), isClosed], [null, true]);
-    await keeper.stop();
+    assert.deepEqual([await reconciler.sync(), isClosed], [null, true]);
+    await reconciler.stop();
   });
 });

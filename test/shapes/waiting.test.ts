@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { foldConsequences } from "../../manager/health/consequences.ts";
 import { withComposeDefaults } from "../../compose/compose-mode.ts";
-import { leaderSurvey } from "../../manager/health/notices/survey.ts";
-import { EMPTY_LEDGER, Tracker } from "../../manager/health/notices/tracker.ts";
+import { leaderAlertInput } from "../../manager/health/notices/alert-input.ts";
+import { EMPTY_NOTIFICATION_LOG, Tracker } from "../../manager/health/notices/tracker.ts";
 import type { Facts } from "../../manager/health/facts.ts";
 import { send } from "../../client/api.ts";
 import type { ReplicaWait, ServiceSpec } from "../../contract/api/service-types.ts";
@@ -64,7 +64,11 @@ async function shownWait(project: Project, cause: string): Promise<ReplicaWait> 
   const services = await send(project.api, "GET /services", { query: { status: true } });
   const { nowMs } = project.cluster;
   const facts = { nowMs, swarm: project.cluster.client().swarm, failures: {}, services };
-  const { queue } = new Tracker().next(EMPTY_LEDGER, leaderSurvey(facts as unknown as Facts), 0);
+  const { queue } = new Tracker().next(
+    EMPTY_NOTIFICATION_LOG,
+    leaderAlertInput(facts as unknown as Facts),
+    0,
+  );
   assert.deepEqual(
     queue.map(({ Next }) => Next),
     [wait.Next],
@@ -313,17 +317,18 @@ describe("a replica that waits for its data", function () {
     await project.begin(constrained(spec, "node.hostname==w1"));
     await project.lose();
     const tracker = new Tracker();
-    let ledger = EMPTY_LEDGER;
+    let notificationLog = EMPTY_NOTIFICATION_LOG;
     const codeNow = async (): Promise<string | undefined> => {
-      const survey = leaderSurvey(await project.facts());
-      for (let turn = 0; turn < 3; turn++) ledger = tracker.next(ledger, survey, 60_000);
-      return survey.findings.find(({ Subject }) => Subject.Name === "db")?.Code;
+      const input = leaderAlertInput(await project.facts());
+      for (let turn = 0; turn < 3; turn++)
+        notificationLog = tracker.next(notificationLog, input, 60_000);
+      return input.findings.find(({ Subject }) => Subject.Name === "db")?.Code;
     };
     assert.equal(await codeNow(), "task-on-down-node");
     await swarm(project, "node evict --yes w1");
     await project.starts();
     assert.equal(await codeNow(), "tasks-unscheduled");
-    const sent = ledger.queue.filter(({ Subject }) => Subject.Name === "db");
+    const sent = notificationLog.queue.filter(({ Subject }) => Subject.Name === "db");
     assert.deepEqual(
       sent.map(({ State, Code }) => `${State} ${Code}`),
       ["new task-on-down-node"],

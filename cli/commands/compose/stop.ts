@@ -138,9 +138,9 @@ export function addComposeRestart(command: SwarmCommand, context: Context): void
     );
   command.action(async (keys: readonly string[], { deps, timeout }: Flags) => {
     const { api, services } = await find(command, keys, context, (project, named) => {
-      const followers = ({ key }: ProjectService): readonly ProjectService[] =>
+      const dependents = ({ key }: ProjectService): readonly ProjectService[] =>
         project.services.filter((one) => deps && one.isActive && one.restartsWith.includes(key));
-      return depthFirst(withoutLoneSidecar(named), followers).order;
+      return depthFirst(withoutLoneSidecar(named), dependents).order;
     });
     await changeState(api, services, { Action: "restart", Timeout: timeout }, context);
   });

@@ -1,4 +1,4 @@
-import { readJson } from "../../../compose/kept-files.ts";
+import { readJson } from "../../../compose/stored-compose.ts";
 import { isSetting } from "../../../contract/stack-settings.ts";
 import { nameOf, usesOf } from "../../../contract/views/storage.ts";
 import { readDeployed } from "../../../client/stack/record.ts";

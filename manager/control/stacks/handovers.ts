@@ -117,7 +117,7 @@ function handoversAfter(
   return [...handovers.values()];
 }
 
-/** Adds to a deployment's transaction the hand-overs that lead to its end state, `after`. */
+/** Adds to a deployment's transaction the handovers that lead to its end state, `after`. */
 export function beginHandovers(
   tx: Transaction,
   after: StoreView,

@@ -45,7 +45,7 @@ import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { dataNotices } from "../data-notices.ts";
 import { forecastTasks, quotaMessage } from "../explain.ts";
 import { addressWarnings } from "../fixed-addresses.ts";
-import { checkNewName, surveyOf } from "../service-references.ts";
+import { checkNewName, referencesOf } from "../service-references.ts";
 import {
   newDraft,
   retryOnConflict,
@@ -274,7 +274,7 @@ function* writeServices(
   yield;
   const atEnd = viewsAtEnd(view, end);
   yield;
-  const survey = surveyOf(
+  const references = referencesOf(
     atEnd(),
     drafts.map(({ service }) => nameOf(service)),
   );
@@ -282,7 +282,7 @@ function* writeServices(
   const written = yield* flatMapSteps(drafts, (draft) =>
     refusals.attempt("service", nameOf(draft.service), () => {
       const usages = usagesBefore(whole, draft.service.spec, draft.stored?.spec ?? null);
-      const writer = { modules, call, view: atEnd(draft.service.id), survey, usages };
+      const writer = { modules, call, view: atEnd(draft.service.id), references, usages };
       if (!draft.stored) checkNewName(writer.view, draft.service.spec);
       return writeDraft(tx, draft, writer);
     }),

@@ -53,7 +53,7 @@ export class OverlayBooks {
   readonly #books = new Map<string, OverlayBook>();
   /** Services with ports in ingress mode, which every node answers. */
   readonly #published = new Set<string>();
-  /** Givers with ports that still lead to them. */
+  /** The source services of handovers, with ports that still lead to them. */
   readonly #giving = new Set<string>();
   readonly #networks = new Set<string>();
   readonly #nodes = new Set<string>();
@@ -231,7 +231,7 @@ export class OverlayBooks {
     if (wasInUse !== this.#published.size > 0) this.#isForAll = true;
   }
 
-  /** The giver and the receivers are marked together, so that a port moves in one update. */
+  /** A handover's source and target services are marked together, so that a port moves in one update. */
   #markHandover({ change, object, old }: Event<"handover">): void {
     const { id } = object;
     const ingress = this.#books.get(this.#ingressId);

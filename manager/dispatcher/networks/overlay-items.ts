@@ -252,7 +252,7 @@ export function isBesideMesh(task: Task): boolean {
   );
 }
 
-/** The ports of the service that every node answers. Those that still lead to their giver are left out. */
+/** The ports of the service that every node answers. Those that still lead to a handover's source service are left out. */
 function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortConfig[] {
   const ports = ingressPorts(endpoint?.ports);
   if (ports.length === 0) return NO_PORTS;
@@ -262,7 +262,7 @@ function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortCon
   return ports.filter((port) => !passing.has(portKey(port)));
 }
 
-/** A giver's item `own`, with the address and the ports that still lead to it. Nodes see an ordinary service. */
+/** The item `own` of a handover's source service, with the address and the ports that still lead to it. Nodes see an ordinary service. */
 function handoverSourceOn(
   network: OverlayNetwork,
   handover: Handover,

@@ -1,6 +1,6 @@
 import type { Notice } from "../../../contract/api/notify-types.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
-import type { Survey } from "./survey.ts";
+import type { AlertInput } from "./alert-input.ts";
 
 /** How long a finding must be gone before it is resolved. It doubles each time the finding returns, up to the maximum. */
 const QUIET_MS = { first: 30_000, max: 16 * 60_000 };
@@ -17,19 +17,19 @@ export const OPEN_MAX = 1_000;
 /** Maximum number of queued notices. Further ones wait until the receiver has accepted some. */
 export const QUEUE_MAX = 100;
 
-/** The state that must survive a restart or a leader change. */
-export interface Ledger {
+/** What a receiver has been sent, and has yet to be sent. It must survive a restart or a leader change. */
+export interface NotificationLog {
   /** The findings that were queued as new, and not yet as resolved. */
   readonly open: readonly Notice[];
   /** The notices that the receiver has not accepted yet, oldest first. */
   readonly queue: readonly Notice[];
 }
 
-export const EMPTY_LEDGER: Ledger = { open: [], queue: [] };
+export const EMPTY_NOTIFICATION_LOG: NotificationLog = { open: [], queue: [] };
 
 /** The recent history of one finding. */
 interface Course {
-  /** Whether it was present in the last survey that checked it. */
+  /** Whether it was present in the last examination that checked it. */
   isPresent: boolean;
   /** The fraction of its patience that has passed. */
   lasted: number;
@@ -57,14 +57,17 @@ function keyAmong(open: ReadonlyMap<string, Notice>, finding: Finding): string {
 }
 
 /** A site shows only its worst problem, so one that has given way to another is not resolved. */
-function isHidden(told: Finding, { findings }: Survey): boolean {
+function isHidden(told: Finding, { findings }: AlertInput): boolean {
   const isOfSite = ({ Code, Subject }: Finding): boolean =>
     /^(site|proxy)-/.test(Code) && Subject.ID === told.Subject.ID;
   return isOfSite(told) && findings.some((one) => isOfSite(one) && one.Level === "broken");
 }
 
-/** The ledger in which the findings of `notices` count as not reported. */
-export function withoutOpen({ open, queue }: Ledger, notices: readonly Notice[]): Ledger {
+/** The notification log in which the findings of `notices` count as not reported. */
+export function withoutOpen(
+  { open, queue }: NotificationLog,
+  notices: readonly Notice[],
+): NotificationLog {
   const keys = new Set(notices.filter(({ State }) => State === "new").map(keyOf));
   return { queue, open: open.filter((notice) => !keys.has(keyOf(notice))) };
 }
@@ -76,18 +79,21 @@ const isWhole = (part: number): boolean => part > 0.999;
 export class Tracker {
   readonly #courses = new Map<string, Course>();
 
-  /** The ledger after a survey made `elapsedMs` after the last one; `ledger` itself if there is nothing to report. */
-  next(ledger: Ledger, survey: Survey, elapsedMs: number): Ledger {
-    const open = new Map(ledger.open.map((notice) => [keyOf(notice), notice]));
+  /**
+   * The notification log after an examination `elapsedMs` after the last one; `notificationLog` itself if there is
+   * nothing to report.
+   */
+  next(notificationLog: NotificationLog, input: AlertInput, elapsedMs: number): NotificationLog {
+    const open = new Map(notificationLog.open.map((notice) => [keyOf(notice), notice]));
     const present = new Map<string, Finding>();
-    for (const finding of survey.findings) {
+    for (const finding of input.findings) {
       const key = keyAmong(open, finding);
       if (!present.has(key)) present.set(key, finding);
     }
-    const queue = [...ledger.queue];
+    const queue = [...notificationLog.queue];
     let isChanged = false;
     for (const [key, finding] of present) {
-      const patienceMs = survey.patienceMs(finding);
+      const patienceMs = input.patienceMs(finding);
       const course = this.#seen(key, finding, patienceMs === 0 ? 1 : elapsedMs / patienceMs);
       if (patienceMs === 0) course.lasted = 1;
       const told = open.get(key);
@@ -106,7 +112,7 @@ export class Tracker {
     for (const key of new Set([...open.keys(), ...this.#courses.keys()])) {
       if (present.has(key)) continue;
       const told = open.get(key);
-      if (told && (!survey.isChecked(told) || isHidden(told, survey))) continue;
+      if (told && (!input.isChecked(told) || isHidden(told, input))) continue;
       const course = this.#missed(key, elapsedMs);
       if (!told && course.goneMs >= FORGET_MS) this.#courses.delete(key);
       if (!told || course.goneMs < course.quietMs || queue.length >= QUEUE_MAX) continue;
@@ -120,7 +126,7 @@ export class Tracker {
       });
       isChanged = true;
     }
-    return isChanged ? { open: [...open.values()], queue } : ledger;
+    return isChanged ? { open: [...open.values()], queue } : notificationLog;
   }
 
   #courseOf(key: string, isPresent: boolean): Course {
@@ -136,7 +142,7 @@ export class Tracker {
     return course;
   }
 
-  /** Only the time between two surveys that agree is counted. */
+  /** Only the time between two examinations that agree is counted. */
   #seen(key: string, { Level }: Finding, part: number): Course {
     const course = this.#courseOf(key, true);
     const counted = course.isPresent ? part : 0;

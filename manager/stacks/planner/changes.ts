@@ -1,5 +1,5 @@
 /** What a deployment writes, and what it reports about that. */
-import { keptText } from "../../../compose/kept-files.ts";
+import { storedComposeText } from "../../../compose/stored-compose.ts";
 import type { StackFolder, StackRecordSpec } from "../../../contract/api/stack-record-types.ts";
 import type {
   Deployed,
@@ -70,19 +70,19 @@ export function changesOf(
   { stack, edit, local, logins, consent, noRecreate }: Deployment,
 ): StackChanges {
   const { snapshot, services, versions } = prepared;
-  const kept = snapshot.Record?.Files ?? "";
+  const stored = snapshot.Record?.Files ?? "";
   const removed = removedBy(prepared);
   const usesFiles = !noRecreate || stack.services.length > 0;
   const Files = usesFiles
-    ? keptText(stack, versionNames(stack, versions, edit?.baseVersions))
-    : kept;
+    ? storedComposeText(stack, versionNames(stack, versions, edit?.baseVersions))
+    : stored;
   if (usesFiles && Files === "")
     onWarning(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
   // Loading stored files changes their form. So an edit is compared with its base after the same round trip, not with
   // the stored text.
-  const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : kept;
+  const before = edit?.base ? storedComposeText(edit.base, edit.baseVersions ?? {}) : stored;
   // Changes that are no release: a stop or start, and the sticky label that the first deployment after an upgrade
   // drops. A rollback must still undo the user's last real change.
   const isIncidental = (change: FieldChange): boolean =>
@@ -114,7 +114,7 @@ export function changesOf(
     LeftIDs: edit?.base ? [] : services.filter(isLeft).flatMap(({ service }) => service?.ID ?? []),
     Record: {
       ...recordOf(prepared, local?.Folder, consent),
-      Files: IsRelease ? Files : kept,
+      Files: IsRelease ? Files : stored,
       Previous,
     },
     IsRelease,

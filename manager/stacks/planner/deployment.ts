@@ -7,7 +7,7 @@ import type {
   ResolveImage,
 } from "../../../contract/api/stack-types.ts";
 import type { Consent } from "./next-record.ts";
-import type { VersionNames } from "../../../compose/kept-files.ts";
+import type { VersionNames } from "../../../compose/stored-compose.ts";
 
 /** The state of the stored files on which an edit is based. */
 export interface StackEdit {

@@ -7,7 +7,7 @@ import type { StackFile } from "../../../compose/objects.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import { siteSecrets, withSiteSecrets } from "../../../contract/sites/site-secrets.ts";
-import type { VersionNames } from "../../../compose/kept-files.ts";
+import type { VersionNames } from "../../../compose/stored-compose.ts";
 import type { ObjectWrite, StackSnapshot, StoredFile } from "../../../contract/stack-changes.ts";
 
 /** The version of a secret or config that services refer to. */

@@ -32,7 +32,7 @@ import { overwrittenChanges } from "./overwritten.ts";
 import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
 import { planDeployment, type Plan, type Unanswered } from "./planner.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
-import { editConflict } from "./read-kept.ts";
+import { editConflict } from "./read-stored-compose.ts";
 import { checkRefusedAddresses, withoutAddresses } from "./refused-addresses.ts";
 import { mayTransferStorage } from "./replacements.ts";
 import { withRetries } from "./retries.ts";

@@ -3,7 +3,7 @@
  * only revision numbers: the specs stay in the services' revisions, where no client can forge them.
  */
 import { verifiedName } from "../../../contract/local-user.ts";
-import { readJson } from "../../../compose/kept-files.ts";
+import { readJson } from "../../../compose/stored-compose.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService } from "../../../contract/api/stack-record-types.ts";
 import type { StackSnapshot, StoredService } from "../../../contract/stack-changes.ts";

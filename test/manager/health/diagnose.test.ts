@@ -7,7 +7,7 @@ import { diagnose } from "../../../manager/health/diagnose.ts";
 import type { Facts } from "../../../manager/health/facts.ts";
 import { dataTools } from "../../../manager/health/host-checks.ts";
 import { CUT_OFF_MESSAGE } from "../../../contract/node-conditions.ts";
-import { leaderSurvey } from "../../../manager/health/notices/survey.ts";
+import { leaderAlertInput } from "../../../manager/health/notices/alert-input.ts";
 import { assertMentions } from "../../assert-error.ts";
 import { service } from "../../fakes/lists.ts";
 
@@ -350,7 +350,7 @@ describe("the checks of nodes and managers", () => {
         "manager-unreachable",
         "node-away",
       ]);
-      assert.equal(leaderSurvey(withSilent("10.0.0.3")).findings.length, 5);
+      assert.equal(leaderAlertInput(withSilent("10.0.0.3")).findings.length, 5);
     });
   });
 
@@ -524,13 +524,13 @@ describe("the checks of nodes and managers", () => {
       "conditions and certificate of host-m3 (not ready)",
       "log, state, clock and disk of manager host-m3 (no answer)",
     ]);
-    const survey = leaderSurvey(facts);
+    const input = leaderAlertInput(facts);
     const about = (ID: string) => ({
-      ...survey.findings[0]!,
+      ...input.findings[0]!,
       Subject: { Kind: "node", ID, Name: "" } as const,
     });
     assert.deepEqual(
-      ["m2", "m3"].map((id) => survey.isChecked(about(id))),
+      ["m2", "m3"].map((id) => input.isChecked(about(id))),
       [true, false],
     );
   });
@@ -690,7 +690,7 @@ describe("the doctor's view of Skep's own faults", () => {
       steps: ["broken: on host-m2: journalctl --unit swarmd --lines 50"],
       text: "on node host-m2, a part of swarmd keeps failing (scheduler) for task t1: 33 times in 5 minutes: TypeError: x is undefined",
     });
-    const { findings } = leaderSurvey({ ...WELL, managers });
+    const { findings } = leaderAlertInput({ ...WELL, managers });
     assert.deepEqual(
       findings.map(({ Code }) => Code),
       ["loop-failing"],
@@ -723,6 +723,6 @@ describe("the doctor's view of Skep's own faults", () => {
       ["broken loop-failing", "broken check-failed"],
     );
     assert.match(Findings[1]?.Cause ?? "", /\(receivers\)/);
-    assert.equal(leaderSurvey(facts).isChecked(Findings[0]!), false);
+    assert.equal(leaderAlertInput(facts).isChecked(Findings[0]!), false);
   });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Facts } from "../../../manager/health/facts.ts";
-import { EMPTY_LEDGER, Tracker } from "../../../manager/health/notices/tracker.ts";
+import { EMPTY_NOTIFICATION_LOG, Tracker } from "../../../manager/health/notices/tracker.ts";
 import { sites } from "../../../manager/health/site-checks.ts";
 
 /** The findings for a service whose names are not served because of `Code`. */
@@ -33,11 +33,12 @@ describe("the findings about sites", () => {
 
   it("are not resolved while the site fails for another reason", () => {
     const tracker = new Tracker();
-    let ledger = EMPTY_LEDGER;
+    let notificationLog = EMPTY_NOTIFICATION_LOG;
     function notices(findings: ReturnType<typeof findingsOf>): readonly string[] {
-      const survey = { findings, patienceMs: () => 1, isChecked: () => true };
-      for (let turn = 0; turn < 3; turn++) ledger = tracker.next(ledger, survey, 3_600_000);
-      return ledger.queue.map(({ State }) => State);
+      const input = { findings, patienceMs: () => 1, isChecked: () => true };
+      for (let turn = 0; turn < 3; turn++)
+        notificationLog = tracker.next(notificationLog, input, 3_600_000);
+      return notificationLog.queue.map(({ State }) => State);
     }
     assert.deepEqual(notices(findingsOf("site-certificate-failed", "a.test")), ["new"]);
     assert.deepEqual(notices(findingsOf("proxy-failing", "a.test")), ["new", "new"]);

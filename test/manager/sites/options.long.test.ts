@@ -61,7 +61,7 @@ const login = (user: string, password: string) => ({
     });
   }
 
-  /** A hand-over of the service's site, which it had with `options`. */
+  /** A handover of the service's site, which it had with `options`. */
   async function handoverOf(site: string, options: Fields<Https>) {
     const { id, spec, endpoint } = await service(`old ${site}`, site, options);
     const passages = [make("Passage", { entrance: "site", site: spec!.https!.sites[0]! })];

@@ -160,7 +160,7 @@ describe("how real Caddy reaches a service", function () {
       assert.equal((await one.visit("/")).text, "127.0.0.1");
     });
 
-    it("is that of the giver, like the protocol, while a site is handed over", async () => {
+    it("is that of the source service, like the protocol, while a site is handed over", async () => {
       const { one } = await site((port) => {
         const options = make("Https", { affinity: HttpsAffinity.COOKIE });
         const handover = make("Handover", { id: "web", https: options });

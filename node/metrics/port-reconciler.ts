@@ -10,7 +10,7 @@ import type { Metrics } from "./endpoint.ts";
 /** How often the port is compared with the setting, and a failure is retried. */
 const SYNC_MS = 1_000;
 
-export interface MetricsKeeperModules extends Pick<BaseModules, "clock" | "log"> {
+export interface MetricsPortModules extends Pick<BaseModules, "clock" | "log"> {
   /** The swarm's setting; null outside of a swarm. */
   readonly setting: () => MetricsConfig | null;
   /** The port of the node's own `--metrics-addr`, which takes precedence. */
@@ -20,14 +20,14 @@ export interface MetricsKeeperModules extends Pick<BaseModules, "clock" | "log">
 }
 
 /** Keeps this node's port for metrics as `swarm update --metrics-allow` has set it. */
-export class MetricsKeeper {
-  readonly #modules: MetricsKeeperModules;
+export class MetricsPortReconciler {
+  readonly #modules: MetricsPortModules;
   readonly #cancel: Cancel;
   #open: { readonly port: number; readonly endpoint: Metrics } | undefined;
   #syncing: Promise<void> | undefined;
   #failures: readonly Observation[] = [];
 
-  constructor(modules: MetricsKeeperModules) {
+  constructor(modules: MetricsPortModules) {
     this.#modules = modules;
     this.#cancel = every(modules.clock, SYNC_MS, () => void this.sync());
   }

@@ -4,10 +4,11 @@ import { ReadConsistency, type ControlApi } from "../../proto/generated.ts";
 import { matchesLabels } from "../filters.ts";
 
 /**
- * The services that a request may use only because they belong to its person's team or have their label. Tasks and volumes
- * change their owner with their services. The checks of rights add them, and the request ends when one is lost.
+ * The services that authorize an open request, because they belong to the caller's team or have the caller's label.
+ * Tasks and volumes change their owner with their services. Access checks add the services, and the request ends when
+ * one changes its owner.
  */
-export class HeldServices {
+export class AuthorizedServices {
   /** The label that each service must keep, by its id. */
   readonly #labels = new Map<string, string>();
 
@@ -15,7 +16,10 @@ export class HeldServices {
     if (id !== "" && label !== "") this.#labels.set(id, label);
   }
 
-  /** Whether one has another owner in this manager's state. A removed service does not count, so its last output arrives. */
+  /**
+   * Whether one of the services has another owner in this manager's state. A removed service does not count, so that
+   * its last output arrives.
+   */
   async isAnyLost(control: () => ControlApi, call: Call): Promise<boolean> {
     for (const [ref, label] of this.#labels) {
       const { service } = await control()

@@ -6,7 +6,7 @@ import type { Stack } from "./load.ts";
 /** The versions of a stack's secrets and configs, by kind and name. */
 export type VersionNames = Readonly<Record<string, string>>;
 
-export interface Kept {
+export interface StoredCompose {
   readonly Format: number;
   readonly Files: readonly KeptFile[];
   readonly Inputs?: StackInputs | undefined;
@@ -21,19 +21,22 @@ function formatOf(inputs: StackInputs | undefined): number {
   return Object.values(inputs.Paths).some((path) => path?.Directories) ? 4 : 3;
 }
 
-/** Empty for files that are not kept. */
-export function keptText({ files, inputs: Inputs }: Stack, Versions: VersionNames): string {
+/** Empty for files that are not stored. */
+export function storedComposeText(
+  { files, inputs: Inputs }: Stack,
+  Versions: VersionNames,
+): string {
   if (files.length === 0) return "";
   const Files = files.map(({ path, bytes }): KeptFile => {
     return { Path: path, Data: Buffer.from(bytes).toString("base64") };
   });
-  const kept: Kept = {
+  const stored: StoredCompose = {
     Format: formatOf(Inputs),
     Files,
     Inputs,
     ...(Object.keys(Versions).length > 0 && { Versions }),
   };
-  return JSON.stringify(kept);
+  return JSON.stringify(stored);
 }
 
 /** The value of a JSON text; null if it is none. */
@@ -46,9 +49,9 @@ export function readJson<T>(text: string): T | null {
 }
 
 /** Undefined if the text is damaged, or has a newer format. */
-export function parseKept(text: string): Kept | undefined {
-  const kept = readJson<Kept>(text);
-  return kept && kept.Format === formatOf(kept.Inputs) && Array.isArray(kept.Files)
-    ? kept
+export function parseStoredCompose(text: string): StoredCompose | undefined {
+  const stored = readJson<StoredCompose>(text);
+  return stored && stored.Format === formatOf(stored.Inputs) && Array.isArray(stored.Files)
+    ? stored
     : undefined;
 }

@@ -1,4 +1,4 @@
-import type { Ledger } from "../../manager/health/notices/tracker.ts";
+import type { NotificationLog } from "../../manager/health/notices/tracker.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import type { Notice } from "../../contract/api/notify-types.ts";
@@ -7,15 +7,15 @@ import type { Store } from "../../manager/store/store.ts";
 import { deliveryAfter } from "../../model/delivery.ts";
 import { ownerOf } from "../../model/owner.ts";
 import type { Receiver, ReportedFinding } from "../../proto/generated.ts";
-import type { Keeper } from "./outbox.ts";
+import type { NotificationLogStore } from "./outbox.ts";
 
-/** How long a notification waits for its ledger to be saved. */
+/** How long a notification waits for the notification log to be saved. */
 const WRITE_LIMIT_MS = 3_000;
 
-interface KeeperModules {
+interface LogStoreModules {
   readonly store: Pick<Store, "update">;
   readonly clock: Clock;
-  /** Whether this manager still leads in the term in which the ledger was read. */
+  /** Whether this manager still leads in the term in which the notification log was read. */
   readonly isLeading: () => boolean;
 }
 
@@ -48,22 +48,22 @@ function toNotice(stored: ReportedFinding): Notice {
   };
 }
 
-/** Keeps a ledger in its receiver's object, where the next leader finds it. Writes only what has changed. */
-export function storeKeeper(
+/** Saves a notification log in its receiver's object, where the next leader finds it. Writes only what has changed. */
+export function replicatedLogStore(
   { id, spec, open, queue }: Receiver,
-  { store, clock, isLeading }: KeeperModules,
-): Keeper {
+  { store, clock, isLeading }: LogStoreModules,
+): NotificationLogStore {
   const team = ownerOf(spec);
   const read = (all: typeof open): Notice[] => all.filter((one) => one.team === team).map(toNotice);
   /** Undefined while the outcome of a write is not known. */
-  let written: Ledger | undefined = { open: read(open), queue: read(queue) };
+  let written: NotificationLog | undefined = { open: read(open), queue: read(queue) };
   return {
-    ledger: written,
+    notificationLog: written,
     recordsLoss: true,
-    async save(ledger, result, signal, lost = 0) {
-      const lists = ledger !== written && {
-        open: ledger.open.map((notice) => toStored(notice, team)),
-        queue: ledger.queue.map((notice) => toStored(notice, team)),
+    async save(notificationLog, result, signal, lost = 0) {
+      const lists = notificationLog !== written && {
+        open: notificationLog.open.map((notice) => toStored(notice, team)),
+        queue: notificationLog.queue.map((notice) => toStored(notice, team)),
       };
       written = undefined;
       using limit = deadline(clock, WRITE_LIMIT_MS, signal);
@@ -79,7 +79,7 @@ export function storeKeeper(
         if (lists || delivery !== stored.delivery)
           tx.update("receiver", { ...stored, ...lists, delivery });
       }, limit.signal);
-      written = ledger;
+      written = notificationLog;
     },
   };
 }

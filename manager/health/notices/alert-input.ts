@@ -35,7 +35,7 @@ const OF_UPDATES = new Set(["tasks-missing", "tasks-unscheduled", "dependency-un
 /** The doctor shows only the most informative of these for a service, so one can hide another. */
 const OF_TASKS = new Set([...OF_UPDATES, "tasks-failing", "task-on-down-node", "update-paused"]);
 
-export interface Survey {
+export interface AlertInput {
   readonly findings: readonly Finding[];
   /** How long a finding in this state must last before it is reported. */
   patienceMs(finding: Finding): number;
@@ -43,14 +43,14 @@ export interface Survey {
   isChecked(finding: Finding): boolean;
 }
 
-/** The quorum survey of a manager that has a leader. */
-export const QUORUM_HOLDS: Survey = {
+/** The input about the quorum for a manager that has a leader. */
+export const QUORUM_HOLDS: AlertInput = {
   findings: [],
   patienceMs: () => PATIENCE_MS,
   isChecked: () => true,
 };
 
-export function failedSurvey(Evidence: string): Survey {
+export function failedAlertInput(Evidence: string): AlertInput {
   const Cause = "swarmd cannot examine the swarm";
   return {
     findings: [
@@ -61,8 +61,11 @@ export function failedSurvey(Evidence: string): Survey {
   };
 }
 
-/** The survey of a manager that knows no leader. Its copy of everything else may be outdated. */
-export function leaderlessSurvey(facts: Facts): Survey {
+/**
+ * The input for a manager that knows no leader. It has only findings about the quorum, since the rest of its state may
+ * be outdated.
+ */
+export function leaderlessAlertInput(facts: Facts): AlertInput {
   const { Name } = aboutNode(facts, facts.swarm.NodeID);
   const findings = diagnoseInFull(facts)
     .Findings.filter(({ Code }) => LEADERLESS.has(Code))
@@ -89,7 +92,7 @@ function isReported({ Code, Level, Subject }: Finding, { services = [], nowMs }:
   );
 }
 
-function patienceIn(facts: Facts): Survey["patienceMs"] {
+function patienceIn(facts: Facts): AlertInput["patienceMs"] {
   const { times = [], services = [], managers = [], tasks = [] } = facts;
   const announced = new Set(times.filter(({ Announced }) => Announced).map(({ ID }) => ID));
   const isManagerExpected = managers.some(({ NodeID }) => announced.has(NodeID));
@@ -131,7 +134,7 @@ function conditionOf({ Code, Subject }: Pick<Finding, "Code" | "Subject">): stri
 function checkedIn(
   facts: Facts,
   { Findings: findings, Unknown = [] }: Health,
-): Survey["isChecked"] {
+): AlertInput["isChecked"] {
   const { nodes = [], managers = [], swarm } = facts;
   const others = new Set(nodes.map(({ ID }) => ID).filter((id) => id !== swarm.NodeID));
   const silent = new Set([
@@ -155,7 +158,7 @@ function checkedIn(
   };
 }
 
-export function leaderSurvey(facts: Facts): Survey {
+export function leaderAlertInput(facts: Facts): AlertInput {
   const health = diagnoseInFull({ ...facts, isReadElsewhere: true });
   return {
     findings: health.Findings.filter((finding) => isReported(finding, facts)),

@@ -33,7 +33,7 @@ type Restart = Pick<MemberStart, "peerHosts" | "nodeGraceMs">;
  * moves the node on request. A move restarts the member, like a restart of swarmd, so its
  * tasks keep running.
  */
-export class AddressKeeper {
+export class AddressReconciler {
   readonly #membership: Membership;
   readonly #modules: MemberModules;
 

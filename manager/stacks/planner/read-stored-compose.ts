@@ -2,13 +2,13 @@
 import { NO_REVISION, type KeptStack } from "../../../contract/api/stack-types.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { placeholdersIn } from "../../../compose/placeholder.ts";
-import { parseKept, type Kept } from "../../../compose/kept-files.ts";
+import { parseStoredCompose, type StoredCompose } from "../../../compose/stored-compose.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { revisionOf } from "./deployed.ts";
 
-function parse(stack: string, files: string): Kept {
-  const kept = parseKept(files);
-  if (kept) return kept;
+function parse(stack: string, files: string): StoredCompose {
+  const stored = parseStoredCompose(files);
+  if (stored) return stored;
   throw failedPrecondition(
     `the kept files of stack ${stack} are damaged, or were written by a newer version: deploy the stack again, or upgrade`,
   );
@@ -26,7 +26,10 @@ export function editConflict(stack: string): SwarmError {
  * The stored files and inputs at `revision`; undefined for {@link NO_REVISION}.
  * @throws SwarmError `exists` unless that is the stack's current revision
  */
-export function keptAt(snapshot: StackSnapshot, revision: string): Kept | undefined {
+export function storedComposeAt(
+  snapshot: StackSnapshot,
+  revision: string,
+): StoredCompose | undefined {
   if (revisionOf(snapshot) !== revision) throw editConflict(snapshot.Name);
   return revision === NO_REVISION ? undefined : parse(snapshot.Name, snapshot.Record?.Files ?? "");
 }
@@ -35,7 +38,7 @@ export function keptAt(snapshot: StackSnapshot, revision: string): Kept | undefi
  * The files of the last deployment, and the names of their inputs.
  * @throws SwarmError `not-found` if there are none
  */
-export function keptStackIn(snapshot: StackSnapshot): KeptStack {
+export function storedStackIn(snapshot: StackSnapshot): KeptStack {
   const { Name: stack } = snapshot;
   const files = snapshot.Record?.Files;
   if (!files)
