@@ -127,7 +127,7 @@ export function secondServers(services: readonly ServiceState[]): readonly Secon
   );
   const index = groupBy(entries, ({ key }) => key);
   const isChanged = ({ spec, before }: ServiceState): boolean => spec !== before;
-  // Of two services, the one that was not a server on these files is the second.
+  // Decides which of two services is the second server: the one that was not already a server on these files ranks higher.
   const rankOf = (one: ServiceState, other: ServiceState): number => {
     if (!isChanged(one)) return 0;
     return one.before && !wantsNoTasks(one.before) && commonSource(one.before, other.spec) ? 1 : 2;

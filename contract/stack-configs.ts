@@ -13,7 +13,7 @@ export interface StackConfig {
   readonly number: number;
 }
 
-/** Undefined for any other config. */
+/** Identifies a config that holds part of a stack's record; undefined for any other config. */
 export function stackConfigOf(
   name: string,
   labels: Labels | null | undefined,

@@ -17,8 +17,9 @@ export function endsTasks({ action }: Pick<ServiceIntent, "action">): boolean {
 }
 
 /**
- * For each of `services`, those that have to be done before it: its dependencies for a start, and for a stop its dependents and
- * the detached runs of its request. The keys are in such an order. A cycle is cut at an arbitrary place.
+ * Maps each of `services` to the services that must be done before it: its dependencies for a start, and for a stop
+ * its dependents and the one-off runs of the same request. The keys are in a valid order. A cycle is cut at an
+ * arbitrary place.
  */
 export function intentOrder(
   services: readonly WithIntent[],

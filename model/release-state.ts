@@ -1,4 +1,7 @@
-/** The state of a stack's releases. That of the latest follows from its services until it is final, and is stored then. */
+/**
+ * The states of a stack's releases. The latest release's state is computed from the services until it is final, and is
+ * then stored.
+ */
 import type { ReleaseState } from "../contract/api/stack-record-types.ts";
 import { imagesOf } from "./containers.ts";
 import { nameOf } from "./owner.ts";
@@ -19,7 +22,7 @@ import {
 
 const RELEASES_MAX = 10;
 const REASON_CHARS_MAX = 500;
-/** Crashes that come this soon after a release are put down to it. */
+/** Crashes within this time after a release count as failures of that release. */
 const BLAMED_MS = 3_600_000;
 /** A service that has not crashed for this long has recovered. */
 const RECOVERED_MS = 300_000;
@@ -32,7 +35,10 @@ function servicesOf(view: ReleaseView, { id }: Stack): readonly Service[] {
   return [...view.service.by("stack", id)].filter((one) => !one.stepOf && !one.isOneOff);
 }
 
-/** What an end of the tasks of `service` cuts off of the release made at `sinceMs`. Undefined if nothing was wrong. */
+/**
+ * What stopping `service` would hide about the release made at `sinceMs`: a failure, or an unfinished update.
+ * Undefined if neither.
+ */
 function cutOffIn(
   view: ReleaseView,
   service: Service,
@@ -60,17 +66,17 @@ function judged(
     reason: reason.slice(0, REASON_CHARS_MAX),
   });
   const all = servicesOf(view, stack);
-  // A stopped service is judged when it is started. Until then, its stop must not turn a bad release into one that has served well.
+  // A stopped service is assessed when it starts again. Until then, stopping it must not make a bad release look successful.
   const cutOff = all.map((one) => (one.spec?.stopped ? cutOffIn(view, one, sinceMs) : undefined));
   const failing = all[cutOff.indexOf("failure")];
-  // Nobody has watched a release of 0.6.0, so the failure may have come long after it.
+  // A release without `files` was made by 0.6.0, which recorded no result, so the failure may have come long after it.
   if (failing && release.files.length > 0)
     return is("failed", `${nameOf(failing)}: it was stopped after a failure`);
   const services = all.filter(({ spec }) => !spec?.stopped);
   if (services.length === 0) return is(all.length === 0 ? "unknown" : "stopped");
   const asked = (service: Service): "update" | "nothing" | undefined => {
     const changedMs = changedAt(service);
-    // A rollback that the release itself has asked for has not undone it, even if it was continued later.
+    // If the release is a rollback, its own service rollbacks do not count as undoing it, even if they were continued later.
     const isOwn = release.returnsTo > 0 && changedMs <= sinceMs;
     if (!isOwn && (service.updateStatus?.startedAtMs ?? 0) > sinceMs) return "update";
     return changedMs > (stack.releases.at(-2)?.timeMs ?? 0) ? undefined : "nothing";
@@ -83,16 +89,17 @@ function judged(
   const undone = open.find((one) => one.isUndone && one.state === "failed");
   const [failed] = open.filter(({ state }) => state !== "converging");
   if (isRolling || (!failed && services.some(isWaiting))) return is("rolling-out");
-  // Nobody has watched a release of 0.6.0. What has happened after its update, or after a later change, says nothing about it.
+  // A release without `files` was made by 0.6.0, which recorded no result. Failures after its update, or after a later
+  // change, say nothing about it.
   const isLater = (one: Service): boolean =>
     changedAt(one) > sinceMs || one.updateStatus?.state === UpdateStatusState.COMPLETED;
   if (failed && release.files.length === 0 && open.every(({ service }) => isLater(service)))
     return is("unknown");
   if (undone) {
-    // One without revisions has the time of its commit, which is a moment after that of its release.
+    // A service without revisions has only its commit time, which is a moment after the time of its release.
     const isOlder = (one: Service): boolean =>
       one.revisions.length === 0 ? changedAt(one) < sinceMs : asked(one) === "nothing";
-    // The earlier release serves only if no service has kept its part of this one.
+    // The release counts as rolled back only if every service that it changed has been rolled back.
     const isWhole = all.every((one) => isOlder(one) || isRolledBack(one));
     return is(isWhole ? "rolled-back" : "failed", `${nameOf(undone.service)}: ${undone.reason}`);
   }
@@ -117,7 +124,7 @@ export function openRelease(
   };
 }
 
-/** `release`, the latest and done, or a failed one while a service that it has changed keeps crashing after its monitor period. */
+/** The latest, completed `release`, marked as failed while a service that it changed keeps crashing after the monitor period. */
 function withLateCrashes(
   view: ReleaseView,
   stack: Stack,
@@ -141,7 +148,7 @@ function withLateCrashes(
   return { ...release, state: "failed", reason: `${nameOf(crashing)}: it keeps failing` };
 }
 
-/** The record with a state for each release. Releases before 0.7.0 stored none. */
+/** The record with a state for each release. Skep did not store these states before 0.7.0. */
 export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number): Stack {
   const releases = stack.releases.map((release, at) => {
     const isLatest = at === stack.releases.length - 1;
@@ -152,7 +159,10 @@ export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number
   return { ...stack, releases };
 }
 
-/** The record with the state of its latest release stored, if one of `leaving` fails in it. Their failed tasks are about to be deleted. */
+/**
+ * The record with the state of its latest release stored, if one of the `leaving` services has failed in it. Their
+ * failed tasks, which are the evidence, are about to be deleted.
+ */
 export function withFailureKept(
   view: ReleaseView,
   stack: Stack,
@@ -177,8 +187,8 @@ interface NextRelease extends Pick<StackRelease, "timeMs" | "person"> {
 }
 
 /**
- * The releases of `stack`, and one more. The earlier ones keep the state that they have in `view`, which is from before the
- * change. A rollback undoes all that came after its target.
+ * The releases of `stack` with `next` appended. Earlier releases keep the state that they have in `view`, which
+ * predates the change. A rollback marks all releases after its target as rolled back.
  */
 export function withRelease(
   view: ReleaseView,

@@ -25,7 +25,7 @@ export interface Found {
 export interface User {
   readonly service: Service;
   readonly container: string;
-  /** Undefined unless its image was built. */
+  /** The container's image and platforms; undefined unless the image was built. */
   readonly pin: Pin | undefined;
 }
 

@@ -6,7 +6,7 @@ import { Limit } from "../../lib/limit.ts";
 import { quietly } from "../compose/quietly.ts";
 import type { Context, Output } from "../context.ts";
 
-/** Each build may use all processors and much memory, and a node that builds also runs services. */
+/** The most builds that run at once. Each may use all processors and much memory, and a node that builds also runs services. */
 const PARALLEL_BUILDS_MAX = 3;
 
 /**

@@ -1,6 +1,6 @@
 import type { Site } from "./site-types.ts";
 
-/** Such as `password (from shop.example.com), 2 ranges`. */
+/** Describes a site's protection, as in `password (from shop.example.com), 2 ranges`. */
 export function protectionText({ Password, Allow }: Site): string {
   const from = (site: string | undefined): string => (site ? ` (from ${site})` : "");
   const ranges = Allow?.Ranges.length === 1 ? Allow.Ranges[0] : `${Allow?.Ranges.length} ranges`;

@@ -7,15 +7,18 @@ import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../image-volume
 
 /** A mount of a named volume, or of a path of the node. */
 export interface Use {
-  /** The container and the target. It identifies the mount from one release to the next. */
+  /** The container's name and the mount target. Together they identify the mount from one release to the next. */
   readonly place: string;
   readonly target: string;
   readonly isBind: boolean;
-  /** The volume or the path. Only a path begins with a slash. It may be a template. */
+  /** The volume's name or the host path. Only a path begins with a slash. It may contain a template. */
   readonly source: string;
   readonly subpath: string;
   readonly isWritten: boolean;
-  /** `bind`, `local`, `image`, or else the type and the driver. A name can stand only for a volume of the same kind. */
+  /**
+   * `bind`, `local`, `image`, or else the mount's type and driver. A volume name can be mapped only to a volume of the
+   * same kind.
+   */
   readonly kind: string;
 }
 
@@ -29,7 +32,7 @@ export const nameOf = ({ Name = "" }: ServiceSpec): string => Name;
 export const byName = (specs: readonly ServiceSpec[]): ReadonlyMap<string, ServiceSpec> =>
   new Map(specs.map((spec) => [nameOf(spec), spec]));
 
-/** The volume or path of a mount of `spec`, in one spelling. */
+/** The volume or path of a mount of `spec`, with the path normalised and `{{.Service.Name}}` expanded. */
 export function sourceOf({ Source = "" }: Mount, spec: ServiceSpec): string {
   return cleanPath(Source).replace(SERVICE_NAME, () => nameOf(spec));
 }
@@ -73,7 +76,7 @@ export function imageOwnerOf(spec: ServiceSpec): string {
   return imageVolumeOwner(nameOf(spec), spec.Labels);
 }
 
-/** The volumes with files that only the service's image declares, and that no mount of it hides. */
+/** The non-empty volumes that the service has only because its image declares them, except those that one of its mounts hides. */
 export function imageUsesOf(
   spec: ServiceSpec,
   volumes: readonly NodeVolume[] | undefined = [],
@@ -102,14 +105,17 @@ export function storageText(source: string): string {
 /** What the swarm has in a volume. `unknown` if the volumes were not listed, and for a path of a node. */
 export type Content = "data" | "empty" | "missing" | "unknown";
 
-/** Only the text before the first action of a template and after its last is compared. */
+/**
+ * Whether the volume `name` can result from `source`. For a template, only the text before its first action and after
+ * its last is compared.
+ */
 export function isNamedBy(source: string, name: string): boolean {
   const parts = source.split(ACTION);
   if (parts.length === 1) return source === name;
   return name.startsWith(parts[0] ?? "") && name.endsWith(parts.at(-1) ?? "");
 }
 
-/** A copy counts as empty only if its node has just said so. */
+/** What the swarm has in `source`. A copy counts as empty only if its node is reachable and reports that. */
 export function contentOf(source: string, volumes: readonly NodeVolume[] | undefined): Content {
   if (!volumes || source.startsWith("/")) return "unknown";
   const copies = volumes.filter(({ Name }) => isNamedBy(source, Name));

@@ -29,7 +29,7 @@ export interface RenewalWindow {
 }
 
 export interface Advice {
-  /** Undefined if the authority offers none. */
+  /** The suggested renewal window; undefined if the authority offers none. */
   readonly window: RenewalWindow | undefined;
   /** The server's `Retry-After` header, or empty. */
   readonly retryAfter: string;

@@ -38,7 +38,10 @@ const RECHECK_MS = 15_000;
  */
 const POLL_MS = 1_000;
 const POLLS_MAX = 120;
-/** Some servers keep a challenge pending however often its check fails. The attempt ends after so many reports of that. */
+/**
+ * Some ACME servers keep a challenge pending however often its validation fails. An attempt ends after this many
+ * failed validations.
+ */
 const FAILED_CHECKS_MAX = 10;
 
 const OWN_CA_LIFETIME_MS = 90 * 24 * 3_600_000;

@@ -44,7 +44,7 @@ function parse(view: StoreView, spec: ServiceSpec, id: string): Keyed {
   return { pem: `${normalizePem(text)}${key}\n`, expiresAtMs: Date.parse(leaf.validTo) };
 }
 
-/** Empty if the service names no certificate. */
+/** The ID of the secret with the service's own certificate; empty if the service names none. */
 export function certificateSecretId(spec: ServiceSpec): string {
   if (!spec.https?.certificate) return "";
   return mountedCertificate(spec)?.secretId ?? spec.https.certificateId;

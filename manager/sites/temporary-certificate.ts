@@ -1,13 +1,14 @@
 /**
- * What a proxy shows for a name that has no certificate. A CDN may redirect a challenge to HTTPS, and then needs a handshake
- * before there can be a certificate. It is valid for no site, and is not stored: each leader makes its own.
+ * The certificate that a proxy presents for a name that has none yet. A CDN may redirect the ACME challenge to HTTPS,
+ * which needs a handshake before there can be a real certificate. It is valid for no site, and is not stored: each
+ * leader makes its own.
  */
 import { createCsr } from "../../ca/csr.ts";
 import { openIssuer, signLeaf } from "../../ca/leaf.ts";
 import type { CaModules } from "../../ca/root.ts";
 import type { Proxy } from "../../proto/generated.ts";
 
-/** Its file in each proxy. No site can have such a name. */
+/** The certificate's file name in each proxy. No site can have such a name. */
 export const TEMPORARY_FILE = "temporary@";
 
 /** The certificate's lifetime, which is longer than any leader's term. */

@@ -37,7 +37,7 @@ export interface WebReply {
 export interface Web {
   /** The name's addresses, sorted. Empty if the name has none, and undefined if the lookup has failed. */
   resolve(name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
-  /** Undefined if nothing has answered when the connection ends, or `signal` aborts. */
+  /** Sends one request. Undefined if there is no reply when the connection ends or `signal` aborts. */
   send(request: WebRequest, signal: AbortSignal): Promise<WebReply | undefined>;
 }
 

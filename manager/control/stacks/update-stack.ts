@@ -354,7 +354,8 @@ async function transact(
     throw invalid(`the files of a stack may have ${RECORD_TEXT_BYTES_MAX >> 10} KiB at most`);
   if (name === "") throw invalid("a stack needs a name");
   const build = (tx: Transaction): Steps<UpdateStackResponse> => deploy(tx, modules, request, call);
-  // Otherwise a stack that fits at first would outgrow the transaction by being deployed again and again.
+  // If the transaction is too large, retry with fewer revisions. Otherwise a stack that fits at first would outgrow it
+  // as revisions accumulate.
   const buildSmaller = function* (tx: Transaction): Steps<UpdateStackResponse> {
     const done = yield* build(tx);
     dropOldRevisions(tx);

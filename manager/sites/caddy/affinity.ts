@@ -24,7 +24,7 @@ function securing(name: string): object {
   return { handler: "headers", response: { deferred: true, replace: { "Set-Cookie": [edit] } } };
 }
 
-/** Undefined if any task may get a request. */
+/** The route's session affinity; undefined if any task may get a request. */
 export function affinityOf(route: Route): Affinity | undefined {
   const { service, source, path } = route;
   const { https, clientPolicy } = source?.handover ?? service.spec ?? {};

@@ -61,8 +61,9 @@ function downRoutes(down: readonly DownHost[], served: readonly string[]): reado
 }
 
 /**
- * Each reload drops the requests that arrive at that moment. So the configuration has neither tasks nor certificates: it
- * names virtual addresses, and Caddy reads a certificate for each handshake. Only a change of the sites reloads it.
+ * Each reload of Caddy drops the requests that arrive at that moment. So the configuration lists neither tasks nor
+ * certificates: it names virtual addresses, and Caddy reads a certificate for each handshake. Only a change of the
+ * sites causes a reload.
  */
 export function caddyConfig(
   hosts: readonly Host[],

@@ -210,10 +210,9 @@ class SiteChecks implements Controller {
     // If a site leaves TLS to a server in front, visitors use port 443 there, whatever ports the proxy has.
     const https = route.service.spec?.https?.leavesTls ? HTTPS_PORT : portsOf(proxy.spec).https;
     const visits = store.view.siteCertificate.get(route.name)?.visits ?? [];
-    // Whether a site that was reached before should be reachable by this leader. Another manager's success does not
-    // count, since it may be
-    // behind another router, unless that manager is silent now and may have taken the site down. For a removed
-    // manager, nothing is known.
+    // Whether an earlier success means that this leader should reach the site too. Another manager's success does not,
+    // since it may be behind another router, unless that manager is silent now and may have taken the site down. For a
+    // removed manager, nothing is known.
     const countsHere = ({ reachedBy }: SiteVisit): boolean => {
       const node = store.view.node.get(reachedBy);
       return reachedBy === nodeId || (node !== undefined && isSilent(node));

@@ -76,7 +76,7 @@ export interface Facts {
   /** The swarm's volumes; undefined unless {@link needsVolumes}, or if they cannot be listed. */
   readonly volumes: readonly NodeVolume[] | undefined;
   readonly files: FilePlan;
-  /** Undefined if the swarm has no schedule. */
+  /** The swarm-wide backup schedule; undefined if there is none. */
   readonly swarmBackups: SwarmBackups | undefined;
   /**
    * On the client's machine: `filled` are the project's non-empty directories, and `engineVolumes` the volumes that

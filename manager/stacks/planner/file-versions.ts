@@ -12,7 +12,7 @@ import type { ObjectWrite, StackSnapshot, StoredFile } from "../../../contract/s
 
 /** The version of a secret or config that services refer to. */
 export interface FileVersion {
-  /** Empty if it does not exist yet. */
+  /** The ID of the secret or config; empty if this version does not exist yet. */
   readonly ID: string;
   readonly name: string;
 }

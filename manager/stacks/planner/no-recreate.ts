@@ -52,7 +52,7 @@ export function notRecreated(
     const changes = serviceChanges(service.Spec, spec, NetworkNames);
     const runsAgain =
       noRecreate.Starts && count !== 0 && hasExited(service, tasks.get(service.ID) ?? []);
-    // Each write runs a job again. Another service gets new tasks only if its spec differs.
+    // Any write runs a job again. Other services get new tasks only if their spec differs, so `ForceUpdate` is increased.
     const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + 1;
     return {
       name,

@@ -45,7 +45,7 @@ export interface Plan {
   readonly answered: ReadonlySet<string>;
   /** The services that go on without data that they had. */
   readonly fresh: ReadonlySet<string>;
-  /** For the stack's record. */
+  /** The entries for the stack's record. */
   readonly services: readonly RecordedService[];
   readonly volumes: readonly RecordedVolume[];
   readonly warnings: readonly string[];

@@ -54,7 +54,7 @@ export function previousText(previous: Previous): string {
   return JSON.stringify({ Format: FORMAT, ...previous });
 }
 
-/** Undefined if the text is damaged or has a newer format. */
+/** Parses the stored rollback target. Undefined if the text is damaged or has a newer format. */
 export function parsePrevious(text: string): Previous | undefined {
   const record = readJson<Previous & { readonly Format: number }>(text);
   return record?.Format === FORMAT && Array.isArray(record.Services) ? record : undefined;

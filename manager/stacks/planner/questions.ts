@@ -131,7 +131,7 @@ export function isRetargeted({ from, to }: Pick<DataQuestion, "from" | "to">): b
 function keptLocation(stack: string, { from, to, isCertain }: MountPair): Location | undefined {
   if (isRetargeted({ from, to })) return { Volume: to.source };
   if (!isCertain || from.kind !== to.kind || from.source === to.source) return undefined;
-  // Only a user can move a node's directory.
+  // The swarm cannot map a bind mount to another path: the user has to move the directory.
   if (to.isBind) return { Volume: to.source };
   if (!isOwnVolume(stack, from.source)) return undefined;
   if (from.subpath === to.subpath) return { Volume: from.source };

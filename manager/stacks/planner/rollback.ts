@@ -38,7 +38,7 @@ export interface RollbackFacts {
   readonly returning: readonly ServiceSpec[];
   /** Why removed services cannot come back, by their last specs. */
   readonly missing: ReadonlyMap<ServiceSpec, string>;
-  /** Those of `live` that are removed. */
+  /** The deployed services that the rollback removes. */
   readonly removed: readonly ServiceSpec[];
   /**
    * Whether the rollback skips failed deployments. It may then restore only some services, a combination that may

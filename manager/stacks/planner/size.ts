@@ -2,7 +2,7 @@
 import { exceededLimit, TOO_MANY_VALUES } from "../../../contract/json-limits.ts";
 import { stackTooLarge, type StackChanges } from "../../../contract/stack-changes.ts";
 
-/** Each new network is compared with all others. */
+/** The most new networks in one deployment. The check is quadratic, since each is compared with all others. */
 const NETWORKS_MAX = 200;
 const OBJECTS_MAX = 10_000;
 /** All specs as JSON, without the content of secrets and configs. A transaction of 4 MiB would not hold more. */

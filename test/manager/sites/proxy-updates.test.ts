@@ -60,7 +60,7 @@ describe("the command that updates a proxy", () => {
     assert.deepEqual(run([exact])[2], { "a.test": "A\n" });
   });
 
-  it("keeps a file for each service whose requests are held, for as long as they are", () => {
+  it("keeps a file for each service whose requests are queued, for as long as they are", () => {
     const hosts = [host("a.test", "A\n")];
     const files = { "a.test": "A\n", "hold@10.0.0.2": "held" };
     for (const before of [{}, files])

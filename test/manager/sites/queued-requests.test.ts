@@ -36,24 +36,24 @@ function filesFor(
 }
 
 describe("the requests for a service", () => {
-  it("are held before and during the gap of an update or a rollback", () => {
+  it("are queued before and during the gap of an update or a rollback", () => {
     assert.deepEqual(filesFor([RUNNING]), ["hold@10.0.0.2"]);
     for (const state of [UpdateStatusState.UPDATING, UpdateStatusState.ROLLBACK_STARTED])
       assert.deepEqual(filesFor([STARTING], state), ["hold@10.0.0.2"]);
   });
 
-  it("are held before a rollback that stops first, although updates start first", () => {
+  it("are queued before a rollback that stops first, although updates start first", () => {
     const { START_FIRST, STOP_FIRST } = UpdateConfigOrder;
     assert.deepEqual(filesFor([RUNNING], undefined, START_FIRST, STOP_FIRST), ["hold@10.0.0.2"]);
   });
 
-  it("are not held if it is stopped or broken", () => {
+  it("are not queued if it is stopped or broken", () => {
     assert.deepEqual(filesFor([]), []);
     assert.deepEqual(filesFor([FAILED, STARTING], UpdateStatusState.COMPLETED), []);
     assert.deepEqual(filesFor([FAILED], UpdateStatusState.PAUSED), []);
   });
 
-  it("are not held if its updates have no gap", () => {
+  it("are not queued if its updates have no gap", () => {
     const { START_FIRST } = UpdateConfigOrder;
     assert.deepEqual(filesFor([RUNNING], UpdateStatusState.UPDATING, START_FIRST), []);
   });
