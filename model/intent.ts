@@ -17,9 +17,9 @@ export function endsTasks({ action }: Pick<ServiceIntent, "action">): boolean {
 }
 
 /**
- * Maps each of `services` to those whose intent must be carried out first: its dependencies for a start, and its
- * dependents for a stop. The detached one-off runs of the same request also come first. The keys are in a valid order.
- * A cycle is cut at an arbitrary place.
+ * Maps each of `services` to the services that must be done before it: its dependencies for a start, and for a stop
+ * its dependents and the one-off runs of the same request. The keys are in a valid order. A cycle is cut at an
+ * arbitrary place.
  */
 export function intentOrder(
   services: readonly WithIntent[],

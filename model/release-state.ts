@@ -1,6 +1,6 @@
 /**
- * Computes the states of a stack's releases. The state of the latest release is derived from its services until it is
- * final, and is then stored.
+ * The states of a stack's releases. The latest release's state is computed from the services until it is final, and is
+ * then stored.
  */
 import type { ReleaseState } from "../contract/api/stack-record-types.ts";
 import { imagesOf } from "./containers.ts";
@@ -22,7 +22,7 @@ import {
 
 const RELEASES_MAX = 10;
 const REASON_CHARS_MAX = 500;
-/** Crashes within this time after a release are attributed to it. */
+/** Crashes within this time after a release count as failures of that release. */
 const BLAMED_MS = 3_600_000;
 /** A service that has not crashed for this long has recovered. */
 const RECOVERED_MS = 300_000;
@@ -36,8 +36,8 @@ function servicesOf(view: ReleaseView, { id }: Stack): readonly Service[] {
 }
 
 /**
- * Whether stopping or removing `service` now would hide a failure or interrupt an update of the release made at
- * `sinceMs`. Undefined if neither.
+ * What stopping `service` would hide about the release made at `sinceMs`: a failure, or an unfinished update.
+ * Undefined if neither.
  */
 function cutOffIn(
   view: ReleaseView,
@@ -66,20 +66,17 @@ function judged(
     reason: reason.slice(0, REASON_CHARS_MAX),
   });
   const all = servicesOf(view, stack);
-  // A stopped service is evaluated when it is started again. Until then, its stop must not make a failed release look
-  // successful.
+  // A stopped service is assessed when it starts again. Until then, stopping it must not make a bad release look successful.
   const cutOff = all.map((one) => (one.spec?.stopped ? cutOffIn(view, one, sinceMs) : undefined));
   const failing = all[cutOff.indexOf("failure")];
-  // A release without `files` was made by 0.6.0, which recorded no state. The failure may have come long after it, so
-  // it is not blamed.
+  // A release without `files` was made by 0.6.0, which recorded no result, so the failure may have come long after it.
   if (failing && release.files.length > 0)
     return is("failed", `${nameOf(failing)}: it was stopped after a failure`);
   const services = all.filter(({ spec }) => !spec?.stopped);
   if (services.length === 0) return is(all.length === 0 ? "unknown" : "stopped");
   const asked = (service: Service): "update" | "nothing" | undefined => {
     const changedMs = changedAt(service);
-    // If the release is itself a stack rollback, the service's rollback is part of it and has not undone it, even if it
-    // was continued later.
+    // If the release is a rollback, its own service rollbacks do not count as undoing it, even if they were continued later.
     const isOwn = release.returnsTo > 0 && changedMs <= sinceMs;
     if (!isOwn && (service.updateStatus?.startedAtMs ?? 0) > sinceMs) return "update";
     return changedMs > (stack.releases.at(-2)?.timeMs ?? 0) ? undefined : "nothing";
@@ -92,18 +89,17 @@ function judged(
   const undone = open.find((one) => one.isUndone && one.state === "failed");
   const [failed] = open.filter(({ state }) => state !== "converging");
   if (isRolling || (!failed && services.some(isWaiting))) return is("rolling-out");
-  // A release without `files` was made by 0.6.0, which recorded no state. Failures after its completed update, or after
-  // a later change, say nothing about it.
+  // A release without `files` was made by 0.6.0, which recorded no result. Failures after its update, or after a later
+  // change, say nothing about it.
   const isLater = (one: Service): boolean =>
     changedAt(one) > sinceMs || one.updateStatus?.state === UpdateStatusState.COMPLETED;
   if (failed && release.files.length === 0 && open.every(({ service }) => isLater(service)))
     return is("unknown");
   if (undone) {
-    // Whether the release left the service unchanged. A service without revisions has only its creation time, which is
-    // a moment after the time of the release that created it.
+    // A service without revisions has only its commit time, which is a moment after the time of its release.
     const isOlder = (one: Service): boolean =>
       one.revisions.length === 0 ? changedAt(one) < sinceMs : asked(one) === "nothing";
-    // The release counts as rolled back only if every service that it changed was rolled back.
+    // The release counts as rolled back only if every service that it changed has been rolled back.
     const isWhole = all.every((one) => isOlder(one) || isRolledBack(one));
     return is(isWhole ? "rolled-back" : "failed", `${nameOf(undone.service)}: ${undone.reason}`);
   }
@@ -128,10 +124,7 @@ export function openRelease(
   };
 }
 
-/**
- * `release`, which is the latest and done. Reports it as failed while a service that it has changed keeps crashing
- * after its monitor period.
- */
+/** The latest, completed `release`, marked as failed while a service that it changed keeps crashing after the monitor period. */
 function withLateCrashes(
   view: ReleaseView,
   stack: Stack,
@@ -155,7 +148,7 @@ function withLateCrashes(
   return { ...release, state: "failed", reason: `${nameOf(crashing)}: it keeps failing` };
 }
 
-/** The stack's record with a state for each release. Skep stored no states before 0.7.0. */
+/** The record with a state for each release. Skep did not store these states before 0.7.0. */
 export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number): Stack {
   const releases = stack.releases.map((release, at) => {
     const isLatest = at === stack.releases.length - 1;
@@ -167,8 +160,8 @@ export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number
 }
 
 /**
- * The stack's record with the state of its latest release stored, if one of the `leaving` services has failed in it.
- * Their failed tasks, from which the state is derived, are about to be deleted.
+ * The record with the state of its latest release stored, if one of the `leaving` services has failed in it. Their
+ * failed tasks, which are the evidence, are about to be deleted.
  */
 export function withFailureKept(
   view: ReleaseView,
@@ -194,8 +187,8 @@ interface NextRelease extends Pick<StackRelease, "timeMs" | "person"> {
 }
 
 /**
- * The releases of `stack`, with `next` appended. Earlier releases get the state that they have in `view`, which is from
- * before the change. A rollback marks all releases after its target as rolled back.
+ * The releases of `stack` with `next` appended. Earlier releases keep the state that they have in `view`, which
+ * predates the change. A rollback marks all releases after its target as rolled back.
  */
 export function withRelease(
   view: ReleaseView,

@@ -3,7 +3,7 @@ import { Timeline } from "../../lib/timeline.ts";
 import type { NodeLookup } from "../../model/task-state.ts";
 import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
 import type { Controller, WithStore } from "../store/controller.ts";
-import { passageOf } from "../store/handover-lookup.ts";
+import { handoverItemOf } from "../store/handover-lookup.ts";
 import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -217,7 +217,7 @@ export class ServiceController implements Controller {
     draft.clearTriggers();
     draft.widenFor(tasks.size);
     if (!service || service.pendingDelete) {
-      planRemoval(tasks, draft, (task) => Boolean(passageOf(view, task)));
+      planRemoval(tasks, draft, (task) => Boolean(handoverItemOf(view, task)));
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
       const ctx = contextOf(service, view, time.nowMs, this.#timeline);

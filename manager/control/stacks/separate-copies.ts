@@ -1,4 +1,7 @@
-/** Only a service's name tells which of its replicas has which copy, so under another name they would all get the same one. */
+/**
+ * Volume copies are assigned to replicas by the service's name. After a rename, all replicas would get the same copy,
+ * and the other copies would be left behind.
+ */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
@@ -13,7 +16,10 @@ interface Replacement {
   readonly created: readonly Service[];
   /** The services that the same transaction removes. @default none */
   readonly gone?: readonly Service[];
-  /** The record of a deployment, in which the planner has noted the renames. @default sharing the data makes a rename */
+  /**
+   * The deployment's record, which lists the planned renames. @default a new service that mounts a removed one's data
+   * counts as its rename
+   */
   readonly planned?: StackSpec | null;
 }
 
@@ -25,12 +31,14 @@ export function checkSeparateCopies(
   const lookup = volumeLookupOf(view);
   const names = new Set(created.map(nameOf));
   const formerNames = new Map(planned?.services.map((one) => [one.name, one.formerNames]));
-  for (const heir of created) {
-    const sources = intendedDataOf(heir, lookup);
+  for (const successor of created) {
+    const sources = intendedDataOf(successor, lookup);
     if (sources.length === 0) continue;
     const isContinued = (name: string): boolean | undefined =>
-      planned ? formerNames.get(nameOf(heir))?.includes(name) : view.service.named(name).size === 0;
-    const earlier = (view.stack.get(labelOf(heir.spec, STACK_LABEL))?.removed ?? [])
+      planned
+        ? formerNames.get(nameOf(successor))?.includes(name)
+        : view.service.named(name).size === 0;
+    const earlier = (view.stack.get(labelOf(successor.spec, STACK_LABEL))?.removed ?? [])
       .map((spec) => make("Service", { spec }))
       .filter((one) => isContinued(nameOf(one)));
     for (const former of [...gone, ...earlier].filter((one) => !names.has(nameOf(one)))) {
@@ -39,7 +47,7 @@ export function checkSeparateCopies(
       if (!source || copies.length === 0) continue;
       const nodes = new Set(copies.map(({ nodeId }) => hostnameOf(nodeId, lookup.node)));
       throw failedPrecondition(
-        `the replicas of ${nameOf(former)} have separate copies of ${source} on ${[...nodes].join(", ")}, and ${nameOf(heir)} would get only one of them, ` +
+        `the replicas of ${nameOf(former)} have separate copies of ${source} on ${[...nodes].join(", ")}, and ${nameOf(successor)} would get only one of them, ` +
           `so nothing was deployed: deploy it as ${nameOf(former)}, and join the copies as "swarm doctor" then advises`,
       );
     }

@@ -2,7 +2,7 @@
 import { FORMER_NAME_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Stack } from "../../../compose/load.ts";
-import type { Cast } from "./matching.ts";
+import type { ServiceMatch } from "./matching.ts";
 import type { Facts } from "./facts.ts";
 import {
   checkProtectionEnds,
@@ -18,7 +18,10 @@ import {
 import { nameOf } from "../../../contract/views/storage.ts";
 import { sitesIn } from "../../../contract/sites/site-option.ts";
 
-/** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
+/**
+ * Labels the service with its first name, after which the volumes that its image declares are named. A new service
+ * whose name is another service's first name gets a numbered one.
+ */
 function withFormerName(
   spec: ServiceSpec,
   before: ServiceSpec | undefined,
@@ -34,10 +37,13 @@ function withFormerName(
     : { ...spec, Labels: { ...spec.Labels, [FORMER_NAME_LABEL]: first } };
 }
 
-/** The services with what their predecessors hand on to them. `isGone` tells which services are not there afterwards. */
+/**
+ * The services with the sites, backup settings and first names that they inherit from their predecessors.
+ * @param isGone whether a service no longer exists after the deployment
+ */
 export function inherit(
   facts: Facts,
-  { earlier, namesakes, displaced }: Cast,
+  { earlier, namesakes, nameTaken }: ServiceMatch,
   {
     stack,
     renames,
@@ -45,7 +51,7 @@ export function inherit(
     httpsOptions,
   }: {
     stack: Stack;
-    renames: Cast["renames"];
+    renames: ServiceMatch["renames"];
     https: readonly string[];
     httpsOptions: readonly string[];
   },
@@ -58,7 +64,7 @@ export function inherit(
   });
   const given = givenSites(facts.loaded, https);
   const options = givenOptions(facts.loaded, httpsOptions);
-  // After a stack was removed, the services that had its sites still say how those are protected.
+  // Removed services count too, so that a site keeps its protection when a removed stack is deployed again.
   const served = new Set(facts.live.flatMap(sitesIn));
   const removed = facts.removed.filter((spec) => !sitesIn(spec).some((site) => served.has(site)));
   const holders = [...removed, ...facts.live].map(sourceOf);
@@ -66,7 +72,7 @@ export function inherit(
   const claimed = new Set(specs.flatMap(sitesIn));
   const around = { isCompose: Boolean(stack.compose), claimed, networkNames: facts.networkNames };
   const withFirstName = [...earlier.values()].filter(
-    (spec) => spec.Labels?.[FORMER_NAME_LABEL] ?? displaced.has(spec),
+    (spec) => spec.Labels?.[FORMER_NAME_LABEL] ?? nameTaken.has(spec),
   );
   return specs.map((spec) => {
     const name = nameOf(spec);

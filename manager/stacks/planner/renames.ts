@@ -5,7 +5,10 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { nameOf, writesOf } from "../../../contract/views/storage.ts";
 
-/** The image without its version. One that is built has the name of its service, which says nothing here. */
+/**
+ * The service's image without tag or digest. Empty for a built image, whose name comes from the service's name and so
+ * cannot show a rename.
+ */
 export function repositoryOf(spec: ServiceSpec): string {
   const { Labels, TaskTemplate } = spec;
   const image = Labels?.[IMAGE_LABEL] ?? TaskTemplate.ContainerSpec?.Image ?? "";
@@ -20,23 +23,26 @@ export function programOf(spec: ServiceSpec): string {
   return JSON.stringify([repositoryOf(spec), Command, Args]);
 }
 
-/** A sign that two specs are of one service. They show it if they share one of its keys. */
-type Sign = (spec: ServiceSpec) => readonly string[];
+/** One kind of evidence for a rename. It holds for two specs if it returns a common key for them. */
+type RenameEvidence = (spec: ServiceSpec) => readonly string[];
 
-export const sameProgramAndData: Sign = (spec) =>
+export const sameProgramAndData: RenameEvidence = (spec) =>
   writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
 
 /** Built images have no name to compare, so the names of their variables have to agree too. */
-const sameProgram: Sign = (spec) => {
+const sameProgram: RenameEvidence = (spec) => {
   const { Env = [] } = spec.TaskTemplate.ContainerSpec ?? {};
   const variables = repositoryOf(spec) ? [] : Env.map((one) => one.replace(/=.*/s, ""));
   return [`${programOf(spec)} ${variables.toSorted().join()}`];
 };
 
-const sameProgramAndPlace: Sign = (spec) =>
+const sameProgramAndPlace: RenameEvidence = (spec) =>
   writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`);
 
-/** Like {@link sameProgramAndData}, but the options of a command may differ. What follows `-c` is a command itself. */
+/**
+ * Like {@link sameProgramAndData}, but ignores the command's options. The argument of a shell's `-c` counts as part of
+ * the command.
+ */
 export function sameServerAndData(spec: ServiceSpec): readonly string[] {
   const { Command = [], Args = [] } = spec.TaskTemplate.ContainerSpec ?? {};
   const words = [...Command, ...Args];
@@ -49,11 +55,11 @@ export function sameServerAndData(spec: ServiceSpec): readonly string[] {
   return writesOf(spec).map(({ place, source }) => `${program} ${place} ${source}`);
 }
 
-/** Only these outweigh a name that has stayed in the files. */
-const STRONG_SIGNS: readonly Sign[] = [sameProgramAndData, sameProgramAndPlace];
+/** The evidence that shows a rename even if the old name is still in the files. */
+const STRONG_EVIDENCE: readonly RenameEvidence[] = [sameProgramAndData, sameProgramAndPlace];
 
 /** The strongest first. */
-const SIGNS: readonly Sign[] = [
+const EVIDENCE: readonly RenameEvidence[] = [
   sameProgramAndData,
   (spec) => writesOf(spec).map(({ place, source }) => `${repositoryOf(spec)} ${place} ${source}`),
   sameProgramAndPlace,
@@ -64,17 +70,17 @@ const SIGNS: readonly Sign[] = [
 ];
 
 /**
- * Pairs services that the files add with those that they no longer have. A pair counts only if neither has another candidate
- * with the same sign, so nothing is guessed among equals.
+ * Pairs services that the files add with those that they no longer have. A pair counts only if neither has another
+ * candidate with the same evidence, so that ambiguous cases are never guessed.
  * @returns the former spec by the new name
  */
 export function findRenames(
   added: readonly ServiceSpec[],
   gone: readonly ServiceSpec[],
-  signs: readonly Sign[] = SIGNS,
+  evidence: readonly RenameEvidence[] = EVIDENCE,
 ): ReadonlyMap<string, ServiceSpec> {
   const renames = new Map<string, ServiceSpec>();
-  for (const keysOf of gone.length > 0 ? signs : []) {
+  for (const keysOf of gone.length > 0 ? evidence : []) {
     const paired = new Set(renames.values());
     const entries = (specs: readonly ServiceSpec[]) =>
       specs.flatMap((spec) => [...new Set(keysOf(spec))].map((key) => ({ key, spec })));
@@ -97,7 +103,7 @@ export interface Succession {
   /** The former spec by the new name. */
   readonly renames: ReadonlyMap<string, ServiceSpec>;
   /** The earlier specs whose names now belong to other services, as when two services exchange their names. */
-  readonly displaced: ReadonlySet<ServiceSpec>;
+  readonly nameTaken: ReadonlySet<ServiceSpec>;
 }
 
 /**
@@ -115,7 +121,8 @@ export function findSuccession(
   const changed = wanted.flatMap((spec) => {
     const old = earlier.get(nameOf(spec));
     if (!old || programOf(old) === programOf(spec)) return [];
-    // With its name and its data it is the same service, unless it has become exactly what another one was.
+    // A service that keeps its name and data is the same service, unless it now has exactly the program and data of
+    // another earlier service.
     const keepsData = writesOf(old).some(({ place, source }) =>
       writesOf(spec).some((use) => use.place === place && use.source === source),
     );
@@ -126,7 +133,7 @@ export function findSuccession(
   const olds = changed.map(({ old }) => old);
   const news = [...added, ...changed.map(({ spec }) => spec)];
   const moves = new Map(
-    [...findRenames(news, [...gone, ...olds], STRONG_SIGNS)].filter(
+    [...findRenames(news, [...gone, ...olds], STRONG_EVIDENCE)].filter(
       ([name, former]) => earlier.has(name) || olds.includes(former),
     ),
   );
@@ -138,6 +145,6 @@ export function findSuccession(
   );
   return {
     renames: new Map([...moves, ...others]),
-    displaced: new Set(parted.map(({ old }) => old)),
+    nameTaken: new Set(parted.map(({ old }) => old)),
   };
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { holdFilesOf } from "../../../manager/sites/held-requests.ts";
+import { queueFilesOf } from "../../../manager/sites/queued-requests.ts";
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -32,28 +32,28 @@ function filesFor(
   const view = { task: { by: () => tasks }, node: { get: () => node } } as unknown as StoreView;
   const routes = [{ name: "a.test", path: "", port: 80, address: "10.0.0.2", service }];
   const host = { name: "a.test", routes, certificate: undefined, isOwn: false, digest: "" };
-  return holdFilesOf(view, [host, host]);
+  return queueFilesOf(view, [host, host]);
 }
 
 describe("the requests for a service", () => {
-  it("are held before and during the gap of an update or a rollback", () => {
+  it("are queued before and during the gap of an update or a rollback", () => {
     assert.deepEqual(filesFor([RUNNING]), ["hold@10.0.0.2"]);
     for (const state of [UpdateStatusState.UPDATING, UpdateStatusState.ROLLBACK_STARTED])
       assert.deepEqual(filesFor([STARTING], state), ["hold@10.0.0.2"]);
   });
 
-  it("are held before a rollback that stops first, although updates start first", () => {
+  it("are queued before a rollback that stops first, although updates start first", () => {
     const { START_FIRST, STOP_FIRST } = UpdateConfigOrder;
     assert.deepEqual(filesFor([RUNNING], undefined, START_FIRST, STOP_FIRST), ["hold@10.0.0.2"]);
   });
 
-  it("are not held if it is stopped or broken", () => {
+  it("are not queued if it is stopped or broken", () => {
     assert.deepEqual(filesFor([]), []);
     assert.deepEqual(filesFor([FAILED, STARTING], UpdateStatusState.COMPLETED), []);
     assert.deepEqual(filesFor([FAILED], UpdateStatusState.PAUSED), []);
   });
 
-  it("are not held if its updates have no gap", () => {
+  it("are not queued if its updates have no gap", () => {
     const { START_FIRST } = UpdateConfigOrder;
     assert.deepEqual(filesFor([RUNNING], UpdateStatusState.UPDATING, START_FIRST), []);
   });
