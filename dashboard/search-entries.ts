@@ -160,10 +160,10 @@ function isNamed({ names = [] }: Found, words: readonly string[]): boolean {
   return names.some((name) => words.includes(name.toLowerCase()));
 }
 
-/** Whether `words` name the object of `entry`, and none of them is only a part of a word. */
-function isExact(entry: Found, words: readonly string[]): boolean {
+/** Whether none of `words` is only a part of a word of `entry`. */
+function hasWholeWords(entry: Found, words: readonly string[]): boolean {
   const own = [textOf(entry), ...(entry.names ?? [])].join(" ").toLowerCase().split(" ");
-  return words.every((word) => own.includes(word)) && (!entry.names || isNamed(entry, words));
+  return words.every((word) => own.includes(word));
 }
 
 /** The entries that have all words of `query`, and that `may` allows. Exact ones come first, and objects before their actions. */
@@ -211,7 +211,8 @@ export function search(
     const text = textOf(entry);
     return words.every((word) => text.includes(word)) && (!entry.needs || may(entry.needs));
   });
-  const exact = found.filter((entry) => isExact(entry, words));
-  const entries = [...new Set([...exact, ...found])].slice(0, SHOWN_MAX);
+  const whole = found.filter((entry) => hasWholeWords(entry, words));
+  const exact = whole.filter((entry: Found) => !entry.names || isNamed(entry, words));
+  const entries = [...new Set([...exact, ...whole, ...found])].slice(0, SHOWN_MAX);
   return { entries, isFirstMeant: entries[0]?.kind !== "action" || exact.length === 1 };
 }
