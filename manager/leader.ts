@@ -19,7 +19,7 @@ import { Converter } from "./conversions/converter.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import type { SwarmState } from "./backups/back-up-service.ts";
 import { Operations } from "./backups/operations.ts";
-import { runKeeperSearch } from "./backups/rejoined-nodes.ts";
+import { runRejoinedNodeSearch } from "./backups/rejoined-nodes.ts";
 import { handlerOf } from "./backups/requests.ts";
 import { runDrillSchedules } from "./backups/drill-schedule.ts";
 import { runSchedule } from "./backups/schedule-loop.ts";
@@ -56,7 +56,7 @@ import { runVolumes } from "./cluster-volumes/volumes.ts";
 import { askAdvice, openAuthority } from "./sites/acme.ts";
 import { runCertificates } from "./sites/certificates.ts";
 import { nameCaller } from "./sites/name-check.ts";
-import { runVisits } from "./sites/visits/visits.ts";
+import { runSiteChecks } from "./sites/checks/check-loop.ts";
 import type { Web } from "./sites/web.ts";
 import { runProxyUpdates } from "./sites/proxy-updates.ts";
 import { runRenewalAdvice } from "./sites/renewal-advice.ts";
@@ -272,8 +272,8 @@ export class Leader implements StandbyApi {
       volumeRecords: inTurn((inner) => runController(records, modules, inner)),
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
-      backupKeepers: (inner) => runKeeperSearch(data, inner),
-      backupWithdrawals: (inner) => work.withdrawBackups(inner),
+      backupKeepers: (inner) => runRejoinedNodeSearch(data, inner),
+      backupWithdrawals: (inner) => work.relocateBackups(inner),
       backupRepairs: (inner) => runRepairs(data, inner),
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
@@ -287,7 +287,7 @@ export class Leader implements StandbyApi {
       proxies: (inner) => runProxyUpdates({ ...modules, nodeId, taskAccess }, inner),
       handovers: (inner) => runHandovers(modules, inner),
       certificates: (inner) => runCertificates({ ...modules, openAuthority, callName }, inner),
-      visits: (inner) => runVisits({ ...modules, nodeId }, inner),
+      visits: (inner) => runSiteChecks({ ...modules, nodeId }, inner),
       renewalAdvice: (inner) => runRenewalAdvice({ ...modules, askAdvice }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),

@@ -23,7 +23,7 @@ import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
 import { closedProxyPorts, maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
-import { databaseTwins, stackNotices, unfinishedRequests } from "./stack-checks.ts";
+import { duplicateDatabaseServers, stackNotices, unfinishedRequests } from "./stack-checks.ts";
 import { stateBackups } from "./state-backup-checks.ts";
 import { isUnled, unchecked, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
@@ -69,7 +69,7 @@ const OF_STORE: readonly Check[] = [
   maintenancePages,
   stackNotices,
   unfinishedRequests,
-  databaseTwins,
+  duplicateDatabaseServers,
   images,
   volumes,
   backups,
@@ -105,16 +105,19 @@ function resultOf(
   }
 }
 
-/** With each effect of a cause as a finding of its own. Notifications follow each one until it is resolved. */
+/**
+ * Runs all checks, without folding consequences into their causes. Notifications need that, to track each finding until
+ * it is resolved.
+ */
 export function diagnoseInFull(facts: Facts): Health {
-  // The other checks would report faults of the past.
+  // While this manager replays its log, only the quorum is checked. The other checks would report faults of the past.
   const [ofProbes, ofStore] = facts.swarm.CatchingUp ? [[quorum], []] : [OF_PROBES, OF_STORE];
-  const isInDoubt = isUnled(facts) || Object.keys(facts.failures).length > 0;
+  const isIncomplete = isUnled(facts) || Object.keys(facts.failures).length > 0;
   const results = [
     ...ofProbes.flatMap((check) => resultOf(check, facts) ?? []),
     ...ofStore
       .flatMap((check) => resultOf(check, facts) ?? [])
-      .map((result) => (isInDoubt ? { ...result, well: "" } : result)),
+      .map((result) => (isIncomplete ? { ...result, well: "" } : result)),
   ];
   const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
   const StateBackups = (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
@@ -130,7 +133,7 @@ export function diagnoseInFull(facts: Facts): Health {
   };
 }
 
-/** For people: one finding for each cause. */
+/** The health report for people, with consequences folded so that each cause has one finding. */
 export function diagnose(facts: Facts, health: Health = diagnoseInFull(facts)): Health {
   const folded = foldIntoAwayNodes(foldConsequences(health.Findings, facts), facts);
   return { ...health, Findings: folded.toSorted(byLevel) };

@@ -1,19 +1,20 @@
 /**
- * What a proxy shows for a name that has no certificate. A CDN may redirect a challenge to HTTPS, and then needs a handshake
- * before there can be a certificate. It is valid for no site, and is not stored: each leader makes its own.
+ * The certificate that a proxy presents for a name that has none yet. A CDN may redirect the ACME challenge to HTTPS,
+ * which needs a handshake before there can be a real certificate. It is valid for no site, and is not stored: each
+ * leader makes its own.
  */
 import { createCsr } from "../../ca/csr.ts";
 import { openIssuer, signLeaf } from "../../ca/leaf.ts";
 import type { CaModules } from "../../ca/root.ts";
 import type { Proxy } from "../../proto/generated.ts";
 
-/** Its file in each proxy. No site can have such a name. */
+/** The certificate's file name in each proxy. No site can have such a name. */
 export const TEMPORARY_FILE = "temporary@";
 
-/** Longer than a leader lasts. */
+/** The certificate's lifetime, which is longer than any leader's term. */
 const LIFETIME_MS = 10 * 365 * 24 * 3_600_000;
 
-/** The chain and then its key. */
+/** Creates the certificate, and returns its chain followed by its key, as PEM. */
 export async function temporaryCertificate(
   { caCertificate, caKey }: Proxy,
   modules: CaModules,

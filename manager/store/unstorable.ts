@@ -23,7 +23,7 @@ const LEADERS_OWN: ReadonlySet<string> = new Set([
   "StackRelease",
   "Service.formerSites",
   "Stack.formerSites",
-  "VolumeCopy.startedReplicas",
+  "VolumeCopy.unstartedReplicas",
 ]);
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */
@@ -48,7 +48,7 @@ export function unstorableBy(
  * What is not written yet because some member cannot store it. Fields already in use are still written: only a
  * manager that was downgraded does not know them.
  */
-export function heldBack(
+export function unstorableFields(
   status: RaftStatus,
   view: StoreView,
   baseline?: ReadonlySet<FieldKey>,

@@ -1,5 +1,5 @@
 /** When to replace a task that was interrupted by its node. */
-import { BRAKE_STEP_MS } from "../../../contract/brake.ts";
+import { EVICTION_INTERVAL_MS } from "../../../contract/eviction-rate-limit.ts";
 import { hasEngineFailed } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { isAbandoned } from "../../../model/stop-rule.ts";
@@ -25,7 +25,7 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
     { service: ctx.service, spec: task.spec, hasImageData: hasFiles },
     gracesOf(ctx.cluster),
   );
-  const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);
-  // Other nodes may recover, which releases the brake.
-  return Math.min(waitMs === Infinity ? waitMs : after(waitMs), ctx.now + BRAKE_STEP_MS);
+  const waitMs = Math.max(graceMs, ctx.evictionDelays().get(task.nodeId) ?? 0);
+  // Check again soon: other nodes may recover, which lifts the eviction rate limit and shortens the wait.
+  return Math.min(waitMs === Infinity ? waitMs : after(waitMs), ctx.now + EVICTION_INTERVAL_MS);
 }

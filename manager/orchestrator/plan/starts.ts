@@ -1,13 +1,13 @@
 import {
-  heldOrigin,
-  isHeld,
+  originWaitingForDependency,
+  waitsForDependency,
   needsNodeToStart,
-  originAfterTrial,
+  originAfterPreflight,
   releasedOrigin,
   replacementPhase,
 } from "../../../model/replacement-phase.ts";
 import { decide } from "../../../model/stop-rule.ts";
-import { createdAt, hasEnded, isStandIn, stateOf } from "../../../model/task-state.ts";
+import { createdAt, hasEnded, isProvisional, stateOf } from "../../../model/task-state.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -17,7 +17,10 @@ import { goalOf, isOccupied, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import { noteWait, OLD_TASK_WAIT_MS, predecessorIn } from "./stops.ts";
 
-/** How often a task looks at those of a removed service that it waits for. Their events do not mark its own service. */
+/**
+ * How often a waiting task polls the tasks of other services that may still write to its storage. Their events do not
+ * trigger a plan for its own service.
+ */
 const FORMER_WRITERS_CHECK_MS = 250;
 
 /** Starts prepared tasks (desired state READY) when the stop rule allows it. A waiting task says what it waits for. */
@@ -26,17 +29,24 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
-      // A task that may be preempting is not marked as held: it would lose its claim, and stay held for lack of a node.
-      if (ctx.held !== "" && !mayPreempt(ctx, task) && !isMarkedHeld(ctx, task))
-        draft.replace(slot, task, { ...task, origin: heldOrigin(task.origin, ctx.held) });
+      // A task that may be preempting is not marked as waiting for a dependency. With that mark it would stop
+      // preempting, and so never get the node that it needs to start.
+      if (ctx.dependencyWait !== "" && !mayPreempt(ctx, task) && !isMarkedWaiting(ctx, task))
+        draft.replace(slot, task, {
+          ...task,
+          origin: originWaitingForDependency(task.origin, ctx.dependencyWait),
+        });
       else planStart(ctx, slot, task, draft);
     }
   }
 }
 
-/** A task that was released to preempt keeps its reason, but not `held`. */
-function isMarkedHeld(ctx: ServiceContext, task: Task): boolean {
-  return task.origin?.reason.includes(ctx.held) === true && isHeld(task);
+/**
+ * Whether the task already records the current dependency wait. After {@link releaseToPreempt}, it has the reason but
+ * not the `held` flag.
+ */
+function isMarkedWaiting(ctx: ServiceContext, task: Task): boolean {
+  return task.origin?.reason.includes(ctx.dependencyWait) === true && waitsForDependency(task);
 }
 
 /** Whether the scheduler would displace other tasks to give this one a node. */
@@ -45,9 +55,12 @@ function mayPreempt(ctx: ServiceContext, task: Task): boolean {
   return phase === "preparing" && task.nodeId === "" && Boolean(ctx.service.spec?.priority);
 }
 
-/** Clears `held` once the dependencies are met. Otherwise a task that needs a node to start would never preempt for one. */
+/**
+ * Clears the `held` flag once the dependencies are met. The scheduler preempts nothing for a task with that flag, so a
+ * task that needs a node to start would wait forever.
+ */
 function releaseToPreempt(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): Task {
-  if (ctx.held !== "" || !isHeld(task) || !mayPreempt(ctx, task)) return task;
+  if (ctx.dependencyWait !== "" || !waitsForDependency(task) || !mayPreempt(ctx, task)) return task;
   const released = { ...task, origin: releasedOrigin({ ...task.origin }) };
   draft.replace(slot, task, released);
   return released;
@@ -58,16 +71,16 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   const others = [...slot.past, ...slot.wanted].filter((other) => other !== task);
   const outOfTimeAt = ctx.timeline.at(createdAt(task, ctx.now)) + OLD_TASK_WAIT_MS;
   const isOutOfTime = ctx.now >= outOfTimeAt;
-  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime });
-  if (verdict.isAllowed) return start(ctx, slot, task, draft);
+  const decision = decide(ctx, { kind: "start", task, others, isOutOfTime });
+  if (decision.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
   if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);
   if (isOccupied(ctx, slot) && !isOutOfTime) draft.wake(outOfTimeAt);
-  // While its predecessor is wanted, the task waits for the permit to stop that one, and says why.
+  // While the predecessor is still wanted, the plan that tries to stop it records why this task waits.
   if (predecessorIn(slot)) return;
-  if (verdict.rule !== "one-writer" || !isOutOfTime) return noteWait(slot, task, verdict, draft);
-  // No wake-up is needed: the end of that task is an event.
-  const { reason } = verdict;
+  if (decision.rule !== "one-writer" || !isOutOfTime) return noteWait(slot, task, decision, draft);
+  // No timer is needed: the end of the predecessor triggers a plan.
+  const { reason } = decision;
   if (task.origin?.reason === reason) return;
   const origin = releasedOrigin({ ...task.origin, reason, waitsFor: "" });
   draft.replace(slot, task, { ...task, origin });
@@ -75,18 +88,21 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
 
 function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const origin = task.origin?.waitsFor ? { ...task.origin, waitsFor: "" } : task.origin;
-  const isTrying = replacementPhase(task) === "trying";
+  const isWithoutRoom = replacementPhase(task) === "preflight without room";
   const awaitsNode = task.nodeId === "" && needsNodeToStart(task);
-  if (awaitsNode || (isTrying && stateOf(task) !== TaskState.READY)) {
+  if (awaitsNode || (isWithoutRoom && stateOf(task) !== TaskState.READY)) {
     if (origin !== task.origin) draft.replace(slot, task, { ...task, origin });
     return draft.awaitRunning();
   }
-  if (!isTrying) return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
-  // The trial has its image and may start. Its double displaces other tasks, and gets their room when they have stopped.
+  if (!isWithoutRoom)
+    return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
+  // The preflight task has its image and may start, but has no room. Replace it with a task that preempts others, and
+  // gets their room when they have stopped.
   const { volumeNodeId, volumeWait, traceparent } = task;
-  // The double of a stand-in or a writer waits for a node too.
-  const state = isStandIn(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
-  const double = newTask(ctx, slot, state, originAfterTrial(origin));
+  // The preempting task needs a node before it starts if it is provisional or has writable storage.
+  const state =
+    isProvisional(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
+  const preempting = newTask(ctx, slot, state, originAfterPreflight(origin));
   draft.end(slot, task, TaskState.REMOVE);
-  draft.create(slot, { ...double, volumeNodeId, volumeWait, traceparent });
+  draft.create(slot, { ...preempting, volumeNodeId, volumeWait, traceparent });
 }

@@ -8,7 +8,7 @@ import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { inOrder } from "../../../contract/views/dependencies.ts";
 import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
-import { findAbsorbed } from "./absorbed.ts";
+import { findSidecarConversions } from "./sidecar-conversions.ts";
 import { planChangedFiles, withDeployedKeys } from "./changed-files.ts";
 import { compareService, inDeployedMode, type Comparison } from "./compare.ts";
 import { withCreatedPaths } from "./created-paths.ts";
@@ -32,9 +32,9 @@ import { overwrittenChanges } from "./overwritten.ts";
 import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
 import { planDeployment, type Plan, type Unanswered } from "./planner.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
-import { editConflict } from "./read-kept.ts";
+import { editConflict } from "./read-stored-compose.ts";
 import { checkRefusedAddresses, withoutAddresses } from "./refused-addresses.ts";
-import { mayPassStorage } from "./replacements.ts";
+import { mayTransferStorage } from "./replacements.ts";
 import { withRetries } from "./retries.ts";
 import type { Deployment } from "./deployment.ts";
 
@@ -42,7 +42,7 @@ import type { Deployment } from "./deployment.ts";
 export interface Findings {
   readonly snapshot: StackSnapshot;
   readonly pins: Pins;
-  /** Whether a manager can lead that lets only sticky services wait for their volumes. */
+  /** Whether a manager of release 0.6.0 can become the leader. It lets only sticky services wait for their volumes. */
   readonly mayLackPolicy: boolean;
   /** Why the leader refuses the first fixed addresses of these services. */
   readonly refusedAddresses: ReadonlyMap<string, string>;
@@ -111,8 +111,8 @@ function planData(
     stack: files.stack,
     files,
     live,
-    lagging: mayPassStorage(live, stack.services) ? laggingSpecs(snapshot) : [],
-    // An edit must keep a stop-first that a user has set outside the files.
+    lagging: mayTransferStorage(live, stack.services) ? laggingSpecs(snapshot) : [],
+    // An edit infers no order from running tasks, so that it keeps a `stop-first` that a user has set outside the files.
     running: edit?.base ? [] : runningTasks(snapshot, stack),
     removed,
     services: originsIn(snapshot),
@@ -183,7 +183,7 @@ function overwrittenBy(
   );
 }
 
-/** Says the notes that the last deployment did not have. Returns the digests of all, for the record. */
+/** Shows the notes that the last deployment did not have. Returns the digests of all current notes, for the record. */
 function tellNotes(
   onWarning: Warn,
   { stack }: Plan,
@@ -228,7 +228,9 @@ export function prepare(
   const overwritten = overwrittenBy(services, snapshot);
   const wanted = new Set([...stack.services, ...(stack.unselected ?? [])].map(nameOf));
   const others = snapshot.Services.filter((one) => !wanted.has(serviceName(one)));
-  const sidecars = new Set(findAbsorbed(others, project.services).map(({ service }) => service));
+  const sidecars = new Set(
+    findSidecarConversions(others, project.services).map(({ service }) => service),
+  );
   const unnamed = others.filter((one) => !sidecars.has(one));
   const kept = notRecreated(deployment, snapshot);
   const scaling = scalingEffects({
@@ -248,8 +250,8 @@ export function prepare(
     leftOver: unnamed.filter((one) => !plan.pruned.has(serviceName(one))),
     pruned: unnamed.filter((one) => plan.pruned.has(serviceName(one))),
     replaced: snapshot.Services.filter((one) => plan.replaced.has(serviceName(one))),
-    // An edit that does not touch such a service leaves it as it was deployed.
-    absorbed: findAbsorbed([...sidecars], stack.services),
+    // In an edit, only the deployed specs count: if the sidecar's owner is untouched, the service stays as it is.
+    convertedToSidecar: findSidecarConversions([...sidecars], stack.services),
     told: tellNotes(onWarning, plan, services, deployment, snapshot),
   };
 }

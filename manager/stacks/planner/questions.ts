@@ -1,4 +1,4 @@
-/** What the files do not say, and would cost data if it were guessed wrongly. */
+/** The questions that a deployment asks when the files are ambiguous and a wrong guess would lose data. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { keepsRunning } from "../../../contract/database.ts";
@@ -19,7 +19,7 @@ import {
   writesOf,
   type Use,
 } from "../../../contract/views/storage.ts";
-import type { Twins } from "./twins.ts";
+import type { DuplicateWriters } from "./duplicate-writers.ts";
 import { isOwnVolume, type Location } from "../../../compose/volume-names.ts";
 import type { StackQuestion } from "../../../contract/api/stack-types.ts";
 
@@ -36,28 +36,31 @@ export interface WriterQuestion {
 export interface DataQuestion {
   readonly kind: "data";
   readonly service: string;
-  /** The service that has the data, if the files do not show whether `service` continues it; otherwise empty. */
-  readonly doubtful: string;
+  /** The earlier service that has the data, if it is unclear whether `service` is its new name; otherwise empty. */
+  readonly possiblePredecessor: string;
   readonly from: Use;
   readonly to: Use;
   /** Whether a database is led to another directory of the same storage. Only a user can move its files there. */
   readonly isWithin: boolean;
-  /** What the new name has to stand for, so that the data is kept; undefined if no name can do that. A path stands for itself. */
+  /**
+   * The location that the new volume name must map to, so that the data is reused; undefined if no mapping can do
+   * that. For a bind mount it is the new path.
+   */
   readonly kept: Location | undefined;
   /** Whether `from` is a mounted file that a task has changed, and `to` what the files would put in its place. @default false */
   readonly isFile?: boolean;
 }
 
 /** Two services of the files would run one program on the same storage. */
-export interface TwinQuestion extends Twins {
-  readonly kind: "twin";
+export interface DuplicateWriterQuestion extends DuplicateWriters {
+  readonly kind: "duplicate-writer";
 }
 
-export type Question = WriterQuestion | DataQuestion | TwinQuestion;
+export type Question = WriterQuestion | DataQuestion | DuplicateWriterQuestion;
 
 export type DataAnswer = "keep" | "leave";
 
-/** The storage whose files or backups pass to a renamed service only if `former` goes, even if that is stopped. */
+/** The storage whose data or backups pass to a renamed service only if `former` is removed, even if `former` is stopped. */
 function handedOn(
   former: ServiceSpec,
   begun: readonly string[],
@@ -68,17 +71,17 @@ function handedOn(
   return [...uses, ...imageUsesOf(former, volumes)].map(({ source }) => source);
 }
 
-/** Where a service begins to write to storage that one of `staying` writes to. */
+/** One question for each service of `staying` whose storage a service of `wanted` begins to write to. */
 export function writerQuestions(
   wanted: readonly ServiceSpec[],
   staying: readonly ServiceSpec[],
   facts: {
-    /** Without those whose names go to other services. What these wrote, their namesakes only begin to write. */
+    /** The deployed specs, except those whose names go to different services: such a service is a new writer of the storage. */
     readonly live: ReadonlyMap<string, ServiceSpec>;
     readonly renames: ReadonlyMap<string, ServiceSpec>;
-    /** Only in Compose mode does a renamed service get the volumes of its image. */
+    /** The swarm's volumes, to find those that images declare. Only in Compose mode does a renamed service get them. */
     readonly imageVolumes: readonly NodeVolume[];
-    /** A stopped database that starts has had its storage before, but is a second server all the same. */
+    /** Second database servers on one storage. A stopped database that starts counts too, although it is no new writer. */
     readonly servers: readonly SecondServer[];
   },
 ): readonly WriterQuestion[] {
@@ -110,7 +113,7 @@ export function writerQuestions(
       return { kind: "writer", service, leftOver: nameOf(other), source, isRename };
     });
   });
-  // One question for each service that has to go, by preference about its successor.
+  // Ask once for each service that must be removed, preferably about its renamed successor.
   return [...groupBy(questions, ({ leftOver }) => leftOver).values()].map(
     (own) => own.find(({ isRename }) => isRename) ?? own[0],
   );
@@ -121,11 +124,14 @@ export function isRetargeted({ from, to }: Pick<DataQuestion, "from" | "to">): b
   return from.source === to.source && from.subpath === to.subpath && from.target !== to.target;
 }
 
-/** The directory in `from`'s volume that the root of `to`'s would have to be. */
+/**
+ * The location that the volume name of `to` must map to, so that the mount gets the data of `from`; undefined if there
+ * is none.
+ */
 function keptLocation(stack: string, { from, to, isCertain }: MountPair): Location | undefined {
   if (isRetargeted({ from, to })) return { Volume: to.source };
   if (!isCertain || from.kind !== to.kind || from.source === to.source) return undefined;
-  // Only a user can move a node's directory.
+  // The swarm cannot map a bind mount to another path: the user has to move the directory.
   if (to.isBind) return { Volume: to.source };
   if (!isOwnVolume(stack, from.source)) return undefined;
   if (from.subpath === to.subpath) return { Volume: from.source };
@@ -164,7 +170,7 @@ export function dataQuestions(
       (from.source === to.source || !isMeant(to)) &&
       mayHaveData(contentOf(from.source, volumes), live.get(nameOf(before)) === before),
   );
-  // A name cannot stand for two volumes.
+  // One volume name cannot map to two locations, so mounts that disagree cannot reuse their data.
   const unclear = new Set(
     [...groupBy(changed, ({ to }) => to.source)].flatMap(([source, own]) => {
       const locations = own.map((pair) => JSON.stringify(keptLocation(stack.name, pair)));
@@ -174,16 +180,18 @@ export function dataQuestions(
   const questions = changed.map((pair): DataQuestion => {
     const { service, before, from, to, isDatabase = false } = pair;
     const kept = unclear.has(to.source) ? undefined : keptLocation(stack.name, pair);
-    const doubtful = predecessors.has(service) ? "" : nameOf(before);
+    const possiblePredecessor = predecessors.has(service) ? "" : nameOf(before);
     const isWithin = isDatabase && from.source === to.source;
-    return { kind: "data", service, doubtful, from, to, isWithin, kept };
+    return { kind: "data", service, possiblePredecessor, from, to, isWithin, kept };
   });
-  // Any number of new services may resemble an old one, and the answer is the same for all.
-  const doubts = groupBy(
-    questions.filter(({ doubtful }) => doubtful),
+  // Several new services may resemble one old service. The answer is the same for all, so only the first is asked about.
+  const byStorage = groupBy(
+    questions.filter(({ possiblePredecessor }) => possiblePredecessor),
     ({ from }) => from.source,
   );
-  return questions.filter((one) => !one.doubtful || doubts.get(one.from.source)?.[0] === one);
+  return questions.filter(
+    (one) => !one.possiblePredecessor || byStorage.get(one.from.source)?.[0] === one,
+  );
 }
 
 function useText({ source, subpath }: Use): string {
@@ -191,19 +199,19 @@ function useText({ source, subpath }: Use): string {
   return subpath === "" ? storageText(source) : `${subpath} in ${storageText(source)}`;
 }
 
-/** What is in doubt, as a sentence. */
+/** The problem that a question is about, as a sentence. */
 export function questionText(question: Question): string {
-  if (question.kind === "twin" && question.service === question.other)
+  if (question.kind === "duplicate-writer" && question.service === question.other)
     return `The replicas of ${question.service} would each run a database server on ${storageText(question.source)}, which damages it.`;
-  if (question.kind === "twin")
+  if (question.kind === "duplicate-writer")
     return `Services ${question.service} and ${question.other} would run the same program on ${storageText(question.source)} at once, which damages a database.`;
   if (question.kind === "data") {
-    const { service, doubtful, from, to } = question;
+    const { service, possiblePredecessor, from, to } = question;
     if (question.isFile)
       return `Service ${service} has changed ${from.target}, which is now in ${storageText(from.source)}, and the files put something else there.`;
     if (isRetargeted(question))
       return `Service ${service} would have its data in ${useText(from)} at ${to.target}, and no longer at ${from.target}.`;
-    const data = doubtful ? `the data of ${doubtful}` : "its data";
+    const data = possiblePredecessor ? `the data of ${possiblePredecessor}` : "its data";
     return `Service ${service} would get ${useText(to)}${to.target && ` at ${to.target}`}, instead of ${data} in ${useText(from)}.`;
   }
   const { service, leftOver, source, isRename } = question;
@@ -212,7 +220,7 @@ export function questionText(question: Question): string {
 }
 
 function adviceFor(question: Question): string {
-  if (question.kind === "twin") {
+  if (question.kind === "duplicate-writer") {
     const [fix, who] =
       question.service === question.other
         ? ["Run one replica, or give each a volume of its own", "all"]
@@ -221,7 +229,7 @@ function adviceFor(question: Question): string {
   }
   if (question.kind === "writer")
     return `To remove ${question.leftOver} first, add --prune (or --remove-orphans). Keep it in the files only if both may write at once, which databases must not.`;
-  const { service, doubtful, from, to, isWithin, kept } = question;
+  const { service, possiblePredecessor, from, to, isWithin, kept } = question;
   const flag = (answer: DataAnswer): string => `--data ${shellWord(`${from.source}=${answer}`)}`;
   const leave = `To leave the data behind, add ${flag("leave")}.`;
   if (question.isFile)
@@ -229,8 +237,8 @@ function adviceFor(question: Question): string {
       `To see the changed file: swarm service exec ${shellWord(service)} cat ${shellWord(from.target)}. ` +
       `${kept ? `To go on with it instead of yours, add ${flag("keep")}. ` : ""}To replace it with yours, add ${flag("leave")}.`
     );
-  if (doubtful)
-    return `If ${service} is the new name of ${doubtful}, deploy that change alone first. ${leave}`;
+  if (possiblePredecessor)
+    return `If ${service} is the new name of ${possiblePredecessor}, deploy that change alone first. ${leave}`;
   if (isRetargeted(question))
     return `If it looks for its data there, add ${flag("keep")}. Otherwise undo that edit.`;
   if (isWithin || (kept && to.isBind))

@@ -1,6 +1,7 @@
 /** How a task's life cycle changes the records of its local volumes. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import {
+  claimedAhead,
   isDeleted,
   isOutdated,
   leftBy,
@@ -10,7 +11,7 @@ import {
 } from "../../../model/data/copy-state.ts";
 import { leftVolumesOf } from "../../../model/data/task-notes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
-import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
+import { isProvisional, isWanted, stateOf } from "../../../model/task-state.ts";
 import {
   claimOf,
   isUsedBy,
@@ -65,7 +66,7 @@ class MountUse {
     else if (stateOf(task) !== TaskState.ORPHANED) this.#noteUnused();
   }
 
-  /** The task's node has reported that the file of this volume was changed, by this task or by another one there. */
+  /** Records that the mounted file which this volume stores was changed, by this task or another one on its node. */
   noteChangedFile(): void {
     const copy = this.#copy();
     // The service may have gone to another team since the task was created.
@@ -73,10 +74,10 @@ class MountUse {
     const teamId = copy.teamId || (service?.volumeAccess?.teamId ?? "");
     const dataId = isDeleted(copy) ? this.#moment.newId() : copy.dataId;
     const filled = { ...copy, teamId, dataId, isPresent: true, isEmpty: false };
-    // A service without a claim starts on the only copy.
+    // A one-off task makes no claim. The service's replica still finds the volume, as its only copy.
     if (this.#isOneOff) return this.#draft.put(filled);
     // The first change may come as the task stops, when its successor already runs on another node.
-    if (isStandIn(this.#task) || this.#isOvertaken()) return this.#noteSide(filled);
+    if (isProvisional(this.#task) || this.#isOvertaken()) return this.#noteSide(filled);
     for (const other of this.#elsewhere().filter((one) => isUsedBy(one, this.#replica)))
       this.#draft.put(leftBy(other, this.#replica));
     this.#draft.put({ ...usedBy(filled, this.#replica), lastUsedAtMs: this.#moment.nowMs });
@@ -118,7 +119,7 @@ class MountUse {
     const copy = this.#copy();
     const isFirst = this.#elsewhere().length === 0 && leftVolumesOf(this.#task) === null;
     if (isFirst && !isOutdated(copy) && !claimOf(copy, this.#replica))
-      this.#draft.put(usedBy(copy, this.#replica));
+      this.#draft.put(claimedAhead(copy, this.#replica));
   }
 
   #noteUnused(): void {
@@ -138,11 +139,12 @@ class MountUse {
     const used = others.filter((other) => isUsedBy(other, replica));
     const copy = this.#copy();
     const isOvertaken = this.#isOvertaken();
-    // The task predates the records. Its data may have been moved or left behind, so the copy gets no claim.
+    // This old task was never recorded, and a later one has started elsewhere. Its data may have been moved since, so make
+    // no claim.
     if (isOvertaken && this.#task.volumeUse === VolumeUse.NONE) return;
-    // A start that is seen late, or is in doubt, must not take the replica away from the copy that it uses now.
+    // A start that is reported late, or may not have happened, must not take the replica away from its current copy.
     if (isOvertaken || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
-    // Invariant: a replica has one active claim for each mount. So it leaves the others in the write that claims this copy.
+    // Invariant: a replica has one active claim for each mount. So it leaves its other copies in the same transaction.
     for (const other of used) draft.put(leftBy(other, replica));
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
     // The runtime has created a deleted volume again.
@@ -155,13 +157,11 @@ class MountUse {
           teamId: this.#task.volumeAccess?.teamId ?? "",
         }
       : {};
-    const claimed = usedBy(copy, replica);
-    const started = new Set([...copy.startedReplicas, replicaKey(replica)]);
-    const startedReplicas = claimed.claims.map(replicaKey).filter((key) => started.has(key));
-    draft.put({ ...claimed, ...fresh, startedReplicas, lastUsedAtMs: nowMs });
+    const unstartedReplicas = copy.unstartedReplicas.filter((key) => key !== replicaKey(replica));
+    draft.put({ ...usedBy(copy, replica), ...fresh, unstartedReplicas, lastUsedAtMs: nowMs });
   }
 
-  /** The recorded start has failed, so the replica's data is still where it was. */
+  /** Reverts a recorded start after the task turned out never to have run. The replica's data is still on its previous node. */
   #undoStart(): void {
     const draft = this.#draft;
     const task = this.#task;
@@ -187,12 +187,15 @@ class MountUse {
     return newestOf([task, ...started])?.id !== task.id;
   }
 
-  /** Whether the task was given up before it took over, or was stopped before it was seen to start. */
+  /**
+   * Whether the task may not count as a start: it is a provisional replacement that never took over, or was stopped
+   * before it was seen to start.
+   */
   get #isDoubtful(): boolean {
     const task = this.#task;
     const wasPrepared = task.volumeUse === VolumeUse.ASSIGNED && stateOf(task) > TaskState.RUNNING;
     const hasRun = stateOf(task) === TaskState.COMPLETE || stateOf(task) === TaskState.FAILED;
-    return isStandIn(task) || (wasPrepared && !hasRun);
+    return isProvisional(task) || (wasPrepared && !hasRun);
   }
 
   /** Whether a later task of the replica has started with this mount, as when the report comes from a node that was away. */
@@ -200,19 +203,20 @@ class MountUse {
     const task = this.#task;
     if (task.slot === 0 || isWanted(task)) return false;
     const started = tasksInSlot(this.#draft.view, task).filter(
-      (one) => hasStarted(one) && !isStandIn(one) && possibleSources(one).includes(this.#source),
+      (one) =>
+        hasStarted(one) && !isProvisional(one) && possibleSources(one).includes(this.#source),
     );
     return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;
   }
 
-  /** The task may have written to its copy, but the replica continues with another one. */
+  /** Marks the copy as left behind: the task may have written to it, but the replica continues with another copy. */
   #noteSide(copy: VolumeCopy): void {
     const isKnown = copy.meta !== null || this.#draft.view.node.get(copy.nodeId) !== undefined;
     if (isKnown && !isOutdated(copy) && !claimOf(copy, this.#replica))
       this.#draft.put(leftBy(copy, this.#replica));
   }
 
-  /** The replica's first task was meant for data on another node, and has started without it. */
+  /** Records the copy on the previous node as left behind, when a replica without claims starts away from its data. */
   #noteLeft(): void {
     const left = leftVolumesOf(this.#task);
     if (!left) return;

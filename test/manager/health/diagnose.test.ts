@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { unknownNodeError } from "../../../ca/removed-node.ts";
-import { WITHDRAWAL_LOOP } from "../../../contract/api/finding-codes.ts";
+import { RELOCATION_LOOP } from "../../../contract/api/finding-codes.ts";
 import type { Manager } from "../../../contract/api/skep-types.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { diagnose } from "../../../manager/health/diagnose.ts";
 import type { Facts } from "../../../manager/health/facts.ts";
 import { dataTools } from "../../../manager/health/host-checks.ts";
 import { CUT_OFF_MESSAGE } from "../../../contract/node-conditions.ts";
-import { leaderSurvey } from "../../../manager/health/notices/survey.ts";
+import { leaderAlertInput } from "../../../manager/health/notices/alert-input.ts";
 import { assertMentions } from "../../assert-error.ts";
 import { service } from "../../fakes/lists.ts";
 
@@ -350,7 +350,7 @@ describe("the checks of nodes and managers", () => {
         "manager-unreachable",
         "node-away",
       ]);
-      assert.equal(leaderSurvey(withSilent("10.0.0.3")).findings.length, 5);
+      assert.equal(leaderAlertInput(withSilent("10.0.0.3")).findings.length, 5);
     });
   });
 
@@ -524,13 +524,13 @@ describe("the checks of nodes and managers", () => {
       "conditions and certificate of host-m3 (not ready)",
       "log, state, clock and disk of manager host-m3 (no answer)",
     ]);
-    const survey = leaderSurvey(facts);
+    const input = leaderAlertInput(facts);
     const about = (ID: string) => ({
-      ...survey.findings[0]!,
+      ...input.findings[0]!,
       Subject: { Kind: "node", ID, Name: "" } as const,
     });
     assert.deepEqual(
-      ["m2", "m3"].map((id) => survey.isChecked(about(id))),
+      ["m2", "m3"].map((id) => input.isChecked(about(id))),
       [true, false],
     );
   });
@@ -670,7 +670,7 @@ describe("the check of conditions", () => {
     assert.equal(text, "on node host-w1, a disk is full (/my data): 0B free; it gets no new tasks");
   });
 
-  it("prefers this node's own conditions to the managers' copy, and reports the brake", () => {
+  it("prefers this node's own conditions to the managers' copy, and reports the eviction rate limit", () => {
     const codes = (facts: Partial<Facts>) =>
       diagnose({ ...WELL, ...facts }).Findings.map(({ Code }) => Code);
     assert.deepEqual(codes({ host: { ...WELL.host!, Conditions: [down] } }), ["engine-down"]);
@@ -690,7 +690,7 @@ describe("the doctor's view of Skep's own faults", () => {
       steps: ["broken: on host-m2: journalctl --unit swarmd --lines 50"],
       text: "on node host-m2, a part of swarmd keeps failing (scheduler) for task t1: 33 times in 5 minutes: TypeError: x is undefined",
     });
-    const { findings } = leaderSurvey({ ...WELL, managers });
+    const { findings } = leaderAlertInput({ ...WELL, managers });
     assert.deepEqual(
       findings.map(({ Code }) => Code),
       ["loop-failing"],
@@ -698,7 +698,7 @@ describe("the doctor's view of Skep's own faults", () => {
   });
 
   it("warns of a node whose sets the leader cannot withdraw", () => {
-    const failing = { ...fault, Loop: WITHDRAWAL_LOOP, Kind: "node", ID: "m3", Error: "no room" };
+    const failing = { ...fault, Loop: RELOCATION_LOOP, Kind: "node", ID: "m3", Error: "no room" };
     const all = [manager("m1", { Faults: [failing] }), manager("m2"), manager("m3")];
     const { codes, steps } = found({ managers: all });
     assert.deepEqual(
@@ -708,7 +708,7 @@ describe("the doctor's view of Skep's own faults", () => {
   });
 
   it("gives the same warning to those who are not told which node it is", () => {
-    const failing = { Loop: WITHDRAWAL_LOOP, Since: fault.Since, Times: 3 };
+    const failing = { Loop: RELOCATION_LOOP, Since: fault.Since, Times: 3 };
     const all = [manager("m1", { Faults: [failing] }), manager("m2"), manager("m3")];
     const { codes, steps } = found({ managers: all });
     assert.match(codes.join(), /^volume-backup-exposed[^,]*$/);
@@ -723,6 +723,6 @@ describe("the doctor's view of Skep's own faults", () => {
       ["broken loop-failing", "broken check-failed"],
     );
     assert.match(Findings[1]?.Cause ?? "", /\(receivers\)/);
-    assert.equal(leaderSurvey(facts).isChecked(Findings[0]!), false);
+    assert.equal(leaderAlertInput(facts).isChecked(Findings[0]!), false);
   });
 });

@@ -13,8 +13,8 @@ import {
   noteRestored,
   noteRestoredFor,
   noteSwitched,
-  noteWithdrawn,
-} from "../../../manager/volumes/records/handover.ts";
+  noteRecoveryTarget,
+} from "../../../manager/volumes/records/operation-records.ts";
 import { noteReport, rejoined } from "../../../manager/volumes/records/node-report.ts";
 import { RestoredRecords } from "../../../manager/volumes/records/restored-records.ts";
 import { noteUse } from "../../../manager/volumes/records/task-use.ts";
@@ -108,7 +108,7 @@ export const worlds = fc.record({
     volumeUse: fc.constantFrom(VolumeUse.NONE, VolumeUse.ASSIGNED, VolumeUse.STARTED),
     neverRan: fc.boolean(),
     hasLeft: fc.boolean(),
-    isStandIn: mostly(false, true),
+    isProvisional: mostly(false, true),
   }),
   name: mostly("data", IMAGE_VOLUME),
   flag: fc.boolean(),
@@ -209,7 +209,7 @@ function runTask(stage: Stage): void {
     meta: { ...META, createdAtMs: stage.world.flag ? 5 : 15 },
     volumeUse: task.volumeUse,
     status: make("TaskStatus", { state: task.state, neverRan, container }),
-    origin: make("TaskOrigin", { leftVolumes, standsInFor: task.isStandIn ? "t0" : "" }),
+    origin: make("TaskOrigin", { leftVolumes, standsInFor: task.isProvisional ? "t0" : "" }),
   });
   stage.draft((draft) => noteUse(one, draft, moment));
 }
@@ -275,7 +275,7 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
     (stage) => noteRestoredFor(stage.tx, stage.place(0), { service: "shop_db", slot: 1 }, "shop"),
   ],
   recovery: [
-    (stage) => noteWithdrawn(stage.tx, stage.place(0), "first"),
+    (stage) => noteRecoveryTarget(stage.tx, stage.place(0), "first"),
     (stage) => handOn(stage, State.SUPERSEDED, true),
     (stage) => {
       const used = [stage.copy(2) ?? []]

@@ -1,4 +1,4 @@
-/** The work that the data process does: all that goes through the files of a volume or of an incremental set one by one. */
+/** The jobs of the data process, a child of swarmd: all work that visits each file of a volume or an incremental backup. */
 import type { Clock } from "../../../lib/clock.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
@@ -7,20 +7,20 @@ import { dataOf } from "../data-outputs.ts";
 import { copyInSteps } from "../local-copies.ts";
 import { merge, type Merging } from "../merge.ts";
 import { sendVolume, type TreeSource } from "../trees/send.ts";
-import { TreeStore, type Keeper, type TreeDirs } from "../trees/tree-store.ts";
+import { TreeStore, type ParentCalls, type TreeDirs } from "../trees/tree-store.ts";
 
 export interface JobContext {
   readonly input: AsyncIterable<Uint8Array>;
-  /** Its monotonic time is that of swarmd, which takes the marks of volumes. */
+  /** Its monotonic time matches swarmd's, because scans compare it with timestamps ("marks") that swarmd took. */
   readonly clock: Clock;
-  readonly keeper: Keeper;
+  readonly parent: ParentCalls;
   readonly signal: AbortSignal;
 }
 
 type Outputs = AsyncIterable<AccessOutput>;
 
-function storeOf(dirs: TreeDirs, { keeper, clock }: JobContext): TreeStore {
-  return new TreeStore(dirs, { ...keeper, clock, random: systemRandom });
+function storeOf(dirs: TreeDirs, { parent, clock }: JobContext): TreeStore {
+  return new TreeStore(dirs, { ...parent, clock, random: systemRandom });
 }
 
 export const JOBS = {
