@@ -35,7 +35,7 @@ async function move(site: Site, size: number, { clock }: BenchModules): Promise<
   return round;
 }
 
-/** The three commands of docs/hosts.md, until each machine serves the page. */
+/** The three commands of docs/machines.md, until each machine serves the page. */
 async function add(site: Site, deb: string, { clock }: BenchModules): Promise<Round> {
   const first: Machine = await site.add("m1");
   const others = [await site.add("m2"), await site.add("m3")];

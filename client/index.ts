@@ -1,4 +1,4 @@
-/** What the package exports (docs/client.md). */
+/** What the package exports (docs/api.md). */
 export type { Stack } from "../compose/load.ts";
 export type { Service, ServiceSpec } from "../contract/api/service-types.ts";
 export type { Finding, Health } from "../contract/api/skep-types.ts";

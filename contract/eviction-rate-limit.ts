@@ -1,4 +1,4 @@
-/** The eviction rate limit, which slows replacements down when many nodes fail together (docs/failures.md). */
+/** The eviction rate limit, which slows replacements down when many nodes fail together (docs/troubleshooting.md). */
 
 /** The eviction rate limit engages when at least this many nodes have failed together, and more than this share of all. */
 export const MASS_FAILURE_NODES_MIN = 3;

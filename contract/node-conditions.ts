@@ -1,4 +1,4 @@
-/** The problems that a reachable node can have, and their effects (docs/conditions.md). */
+/** The problems that a reachable node can have, and their effects (docs/troubleshooting.md). */
 import { PRIVATE_MOUNTS } from "./engine-mounts.ts";
 
 export const CONDITION_TYPES = [

@@ -1,4 +1,4 @@
-/** A clone is a second machine with a copy of a node's state directory (docs/failures.md). */
+/** A clone is a second machine with a copy of a node's state directory (docs/troubleshooting.md). */
 import { isSwarmError, SwarmError } from "../lib/errors.ts";
 
 /** Interval at which a refused clone asks the leader again, so that it stays reported. */

@@ -1,4 +1,4 @@
-/** How long tasks wait for an unreachable node (docs/failures.md). */
+/** How long tasks wait for an unreachable node (docs/troubleshooting.md). */
 import { DEFAULTS } from "../contract/defaults.ts";
 import { NS_PER_MS } from "../lib/units.ts";
 import type { Cluster, Grace, Node, Service, TaskSpec } from "../proto/generated.ts";

@@ -1,4 +1,4 @@
-/** The bodies of notifications. One text has to suit all chat systems: docs/notifications.md has their rules. */
+/** The bodies of notifications. One text has to suit all chat systems: docs/monitoring.md has their rules. */
 import type { Notice, Notification } from "../contract/api/notify-types.ts";
 import type { Cluster, Node } from "../proto/generated.ts";
 

@@ -1,4 +1,4 @@
-/** The scheduled backups of the swarm's state (docs/backup.md). */
+/** The scheduled backups of the swarm's state (docs/backups.md). */
 import { createHash } from "node:crypto";
 import { mkdir, readdir, rm, stat, statfs } from "node:fs/promises";
 import { basename, join } from "node:path";

@@ -37,7 +37,7 @@ export interface KeptImage {
   readonly Error?: string;
 }
 
-/** What a copy of a volume is to its replicas (docs/volumes.md). */
+/** What a copy of a volume is to its replicas (docs/data.md). */
 export type VolumeState = "current" | "superseded" | "left-behind" | "incoming";
 
 /** Why a user has to look at a copy. */

@@ -1,7 +1,7 @@
 import type { ConditionReason } from "../node-conditions.ts";
 
 /**
- * The codes of findings, as docs/operations-reference.md explains them.
+ * The codes of findings, as docs/troubleshooting.md explains them.
  * @hidden from the OpenAPI document, where a code is any string
  */
 export type FindingCode =

@@ -429,7 +429,7 @@ export interface Subject {
 
 /** A problem of the swarm. Its code and subject stay the same while it lasts; its wording may change. */
 export interface Finding extends Problem {
-  /** docs/operations-reference.md lists them. A newer node may report others. @asType string */
+  /** docs/troubleshooting.md lists them. A newer node may report others. @asType string */
   readonly Code: FindingCode | (string & {});
   readonly Subject: Subject;
   /** A task that has failed or waits, and shows the problem. */

@@ -7,7 +7,7 @@ import type { GenericResource, Platform, Quantities, TaskTemplate } from "./serv
 
 export type * from "./base-types.ts";
 
-/** Something that is wrong with a node, or that it cannot check (docs/conditions.md). */
+/** Something that is wrong with a node, or that it cannot check (docs/troubleshooting.md). */
 export interface NodeCondition {
   readonly Type: string;
   readonly Status: "failing" | "unknown";
@@ -194,7 +194,7 @@ export interface Task extends Stored {
   };
   /** Replaces `CreatedAt` in the order of its slot, if an earlier task was created by a clock that was ahead. */
   readonly OrderedAt?: string;
-  /** Why it cannot start yet (docs/operations-reference.md lists the reasons). */
+  /** Why it cannot start yet (docs/monitoring.md lists the reasons). */
   readonly Waiting?: string;
   /** Whether its container is frozen. */
   readonly Paused?: boolean;

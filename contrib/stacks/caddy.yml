@@ -1,4 +1,4 @@
-# Caddy serves "web" over HTTPS, and gets its certificate (docs/own-proxy.md).
+# Caddy serves "web" over HTTPS, and gets its certificate (docs/https.md).
 services:
   caddy:
     image: caddy:2

@@ -1,4 +1,4 @@
-# Traefik routes to every service that has labels like those of "web", and gets its certificate (docs/own-proxy.md).
+# Traefik routes to every service that has labels like those of "web", and gets its certificate (docs/https.md).
 services:
   traefik:
     image: traefik:v3

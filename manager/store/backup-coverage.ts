@@ -1,4 +1,4 @@
-/** Which schedule saves which volume, and in which set (docs/volume-backups.md). */
+/** Which schedule saves which volume, and in which set (docs/backups.md). */
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { dueAt } from "../../lib/schedule.ts";

@@ -1,4 +1,4 @@
-/** The one description of what a task stores, and where (docs/volumes.md). */
+/** The one description of what a task stores, and where (docs/data.md). */
 import { cleanPath, isDataTarget, isDeclaredData, mayHoldData } from "../../contract/bind-mount.ts";
 import { boundDirectory, isLocalVolume, isOnDisk } from "../../contract/local-volume.ts";
 import {

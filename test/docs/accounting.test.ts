@@ -59,8 +59,8 @@ describe("the code blocks of the documents", () => {
 
   it("open each guide, with their output", () => {
     const nav = /- Start:[^]*- Reference:/.exec(read("tools/manual/mkdocs.yml"))?.[0] ?? "";
-    const guides = (nav.match(/docs\/\S+/g) ?? []).filter((page) => page !== "docs/comparison.md");
-    assert.ok(guides.length > 30, "the guides are found");
+    const guides = nav.match(/docs\/\S+/g) ?? [];
+    assert.equal(guides.length, 16, "the guides are found");
     const late = ["README.md", ...guides].filter((page) => {
       const blocks = blocksOf(page);
       const shown = blocks.find(({ output }) => output);

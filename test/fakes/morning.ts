@@ -1,4 +1,4 @@
-/** What the API answers about the swarm of docs/status.md. */
+/** What the API answers about the swarm of docs/monitoring.md. */
 import { diagnose } from "../../manager/health/diagnose.ts";
 import type { Facts } from "../../manager/health/facts.ts";
 import type { StatusFacts } from "../../client/views/status.ts";

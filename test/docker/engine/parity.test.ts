@@ -170,7 +170,7 @@ describe("a service's container matches that of Docker's swarm mode", function (
     const task = taskOf(id, {
       spec: service.task,
       slot: 1,
-      // The opt-out from a deliberate difference: see "Volumes of images" in docs/volumes.md.
+      // The opt-out from a deliberate difference: see "Volumes of images" in docs/data.md.
       imageVolumeUse: ImageVolumeUse.ANONYMOUS,
       serviceAnnotations: make("Annotations", { name: "web" }),
     });

@@ -1,4 +1,4 @@
-/** What the clients of a manager see while its engine hangs, and when its swarmd restarts (docs/failures.md). */
+/** What the clients of a manager see while its engine hangs, and when its swarmd restarts (docs/troubleshooting.md). */
 import assert from "node:assert/strict";
 import { SWARM_SOCKET } from "../../lab/install-skep.ts";
 import { useLab } from "../../lab/lab.ts";

@@ -243,7 +243,7 @@ class SwarmSimulation {
     const programs = new ProgramChecks(this.#workers);
     const dependencies = new DependencyChecks(() => EPOCH_MS + scheduler.now / 1000);
     const moves = new MoveChecks(this.#plan.moves);
-    // Delays and periods may end early under a leader whose clock is ahead (docs/failures.md).
+    // Delays and periods may end early under a leader whose clock is ahead (docs/troubleshooting.md).
     const ifSteady = <T>(check: T): readonly T[] => (this.#plan.clockSteps ? [] : [check]);
     const followers = [
       ...ifSteady(new RestartChecks()),

@@ -1,4 +1,4 @@
-/** A process's mounts without a source get named volumes, which outlast the task like a container's (docs/volumes.md#volumes-of-images). */
+/** A process's mounts without a source get named volumes, which outlast the task like a container's (docs/data.md#use-the-volumes-that-an-image-declares). */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
