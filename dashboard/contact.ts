@@ -23,6 +23,14 @@ export function contactSignal(): AbortSignal {
   return reachable.signal;
 }
 
+/** Waits in two steps. In a tab that was busy, the first timer can fire before the heartbeats that have arrived are read. */
+function afterSilence(then: () => void): () => void {
+  let cancel = browserClock.after(SILENCE_MS - HEARTBEAT_MS, () => {
+    cancel = browserClock.after(HEARTBEAT_MS, then);
+  });
+  return () => cancel();
+}
+
 /** Listens to the heartbeat, and connects again, until `signal` aborts. */
 async function watch(show: (contact: Contact) => void, signal: AbortSignal): Promise<void> {
   let revision = 0;
@@ -31,7 +39,7 @@ async function watch(show: (contact: Contact) => void, signal: AbortSignal): Pro
   reachable = new AbortController();
   while (!signal.aborted) {
     const silence = new AbortController();
-    const expect = (): (() => void) => browserClock.after(SILENCE_MS, () => silence.abort());
+    const expect = (): (() => void) => afterSilence(() => silence.abort());
     let cancel = expect();
     try {
       const either = AbortSignal.any([signal, silence.signal]);
