@@ -107,7 +107,8 @@ describe("the backups of a volume in the dashboard", function () {
       assert.equal(fs.readFileSync(rows("data"), "utf8"), "later");
 
       await confirm("db.1");
-      await dialog.getByRole("button", { name: "Close" }).waitFor();
+      // Close is offered while the restore still runs.
+      await dialog.locator("[type=submit]").waitFor({ state: "detached" });
       const [kept = ""] = /data\.skep-replaced-\d\w+/.exec(await dialog.innerText()) ?? [];
       assert.equal(fs.readFileSync(rows("data"), "utf8"), "saved");
       assert.equal(fs.readFileSync(rows(kept), "utf8"), "later");
