@@ -42,7 +42,7 @@ describe("an action in the dashboard applies to what the person saw", function (
           image: "process",
           command: ["sh", "-c", script],
           networks: ["host"],
-          stop_grace_period: "5s",
+          stop_grace_period: script.includes("trap") ? "10m" : "5s",
           volumes: service === "db" ? [`data:${path.join(cluster.root, "mnt")}`] : [],
           deploy: { labels: { "skep.runtime": "process" }, restart_policy: { delay: "100ms" } },
         },
@@ -152,7 +152,8 @@ describe("an action in the dashboard applies to what the person saw", function (
   it("does not stop or remove a service that the dialog has not named", async () => {
     await ask(ann, "stacks/shop", "Stop");
     await ask(annsOther, "stacks/shop", "Remove");
-    await deploy("shop", { db: SLEEP, web: SLEEP, slow: `trap '' TERM; ${SLEEP}` });
+    const slow = `trap 'until [ -e ${cluster.root}/may-stop ]; do sleep 1; done; exit' TERM; sleep 3600 & wait`;
+    await deploy("shop", { db: SLEEP, web: SLEEP, slow });
     for (const page of [ann, annsOther]) await refused(page, /shop_slow was changed/);
     assert.equal(isStopped((await stored("shop_web")).Spec), false);
   });
@@ -165,6 +166,7 @@ describe("an action in the dashboard applies to what the person saw", function (
     assert.equal(await button(dialog(ann), "Cancel").count(), 0);
     await ann.reload();
     await ann.getByText("shop_slow: stopping").waitFor();
+    fs.writeFileSync(path.join(cluster.root, "may-stop"), "");
     await ann.locator(".title .state", { hasText: "stopped" }).waitFor();
     for (const name of ["shop_db", "shop_web"]) {
       await ask(bob, `services/${name}`, "Start");
