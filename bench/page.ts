@@ -9,7 +9,7 @@ import {
 } from "../dashboard/server/stream-messages.ts";
 import { readPage } from "../dashboard/server/page-files.ts";
 import type { Swarm } from "../contract/views/swarm.ts";
-import { sleep } from "../lib/clock.ts";
+import { sleep, systemClock } from "../lib/clock.ts";
 import { splitSessionPath } from "../contract/dashboard-login.ts";
 import { DASHBOARD_PATH } from "../contract/api/extensions.ts";
 import type { Caller, Usage } from "../contract/api/skep-types.ts";
@@ -138,8 +138,12 @@ class PageServer implements AsyncDisposable {
     this.#streams.on("connection", (socket, { url = "" }) => {
       socket.send(JSON.stringify({ kind: "open" } satisfies StreamMessage));
       if (!url.includes(HEARTBEAT_PATH)) return void (this.#events = socket);
-      const beat = setInterval(() => socket.send(Buffer.from("{}\n")), HEARTBEAT_MS);
-      socket.once("close", () => clearInterval(beat));
+      const beat = (): void => {
+        if (socket.readyState !== socket.OPEN) return;
+        socket.send(Buffer.from("{}\n"));
+        systemClock.after(HEARTBEAT_MS, beat);
+      };
+      beat();
     });
     await new Promise<void>((resolve) => this.#server.listen(0, "127.0.0.1", resolve));
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}${DASHBOARD_PATH}${SESSION_KEY}/`;

@@ -5,6 +5,7 @@ import { isSwarmError, unavailable } from "../lib/errors.ts";
 import { jsonWithoutBidi } from "./core/text.ts";
 import { ERROR_HEADER, TEAM_HEADER } from "../contract/api/extensions.ts";
 import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
+import { anySignal } from "./any-signal.ts";
 import { takeConnection, type Purpose } from "./connections.ts";
 import { contactSignal } from "./contact.ts";
 import { chosenTeam, sessionPath, UNAUTHENTICATED } from "./session.ts";
@@ -24,7 +25,7 @@ export async function fetchCall(
   const { method, path, body } = call;
   const url = sessionPath(`api${path}?${searchOf(call)}`);
   const headers = { [TEAM_HEADER]: chosenTeam() };
-  const signal = AbortSignal.any([closing, contactSignal()]);
+  const signal = anySignal(closing, contactSignal());
   const release = await takeConnection(purpose, signal);
   try {
     const init = { method, signal, headers, body: JSON.stringify(body) ?? null };
@@ -76,7 +77,7 @@ export function pageApi(signal: AbortSignal): FollowModules["api"] {
     request: (call) => readLocal(call, signal),
     stream: async (call) =>
       call.path === "/events" || call.query?.["follow"]
-        ? openStream(call, AbortSignal.any([signal, contactSignal()]))
+        ? openStream(call, anySignal(signal, contactSignal()))
         : chunksOf(await fetchCall(call, signal, "read")),
   };
 }

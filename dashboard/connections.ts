@@ -3,6 +3,7 @@
  * The tabs therefore count their requests with Web Locks, and reading never takes the last two connections.
  */
 import { unavailable } from "../lib/errors.ts";
+import { anySignal } from "./any-signal.ts";
 import { browserClock } from "./browser-clock.ts";
 
 const CONNECTIONS = { read: 4, action: 6 } as const;
@@ -21,7 +22,7 @@ export function takeConnection(purpose: Purpose, signal: AbortSignal): Promise<(
     const waiting = new AbortController();
     if (purpose === "action")
       browserClock.after(ACTION_WAIT_MS, () => waiting.abort(unavailable(BUSY)));
-    const options = { signal: AbortSignal.any([signal, waiting.signal]) };
+    const options = { signal: anySignal(signal, waiting.signal) };
     const hold = async (): Promise<void> => {
       options.signal.throwIfAborted();
       await new Promise<void>((release) => {

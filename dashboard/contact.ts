@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { RETRY_MS } from "../client/follow/follow.ts";
 import { linesOf } from "../client/transport/lines.ts";
 import { unavailable } from "../lib/errors.ts";
+import { anySignal } from "./any-signal.ts";
 import { browserClock } from "./browser-clock.ts";
 import { HEARTBEAT_MS, HEARTBEAT_PATH } from "./server/stream-messages.ts";
 import { ENDED, openStream } from "./socket.ts";
@@ -42,7 +43,7 @@ async function watch(show: (contact: Contact) => void, signal: AbortSignal): Pro
     const expect = (): (() => void) => afterSilence(() => silence.abort());
     let cancel = expect();
     try {
-      const either = AbortSignal.any([signal, silence.signal]);
+      const either = anySignal(signal, silence.signal);
       for await (const line of linesOf(await openStream({ path: HEARTBEAT_PATH }, either))) {
         cancel();
         cancel = expect();

@@ -34,9 +34,11 @@ describe("workarounds", () => {
   });
 
   it("a string with a lone surrogate can be read again, whatever its length", () => {
-    const { encode, decode } = codec("FileTarget");
+    const target = codec("FileTarget");
     for (const start of ["", "a".repeat(50), "a".repeat(200)]) {
-      const { name } = decode(encode(make("FileTarget", { name: `${start}\udcfc😀` })));
+      const { name } = target.decode(
+        target.encode(make("FileTarget", { name: `${start}\udcfc😀` })),
+      );
       assert.equal(name, `${start}\uFFFD😀`);
     }
   });

@@ -64,7 +64,7 @@ async function followLog(
     try {
       const isOpen = (): void => show({ lines });
       for await (const more of readLog(pageApi(signal), source, { tail, follow: true }, isOpen)) {
-        for (const { taskId, text } of more.lines) if (taskId === "") warnings.add(text);
+        for (const { text } of more.lines.filter(({ taskId }) => taskId === "")) warnings.add(text);
         lines = add(more.lines.filter(({ taskId }) => taskId !== ""));
         show({ lines, warnings: [...warnings].slice(-WARNINGS_MAX) });
       }

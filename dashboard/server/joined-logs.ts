@@ -26,7 +26,7 @@ export function isJoined(route: RouteKey, { query = {} }: Call): boolean {
  * the whole answer ends, so that the page asks again.
  */
 export async function passJoinedLogs(
-  { path, query: { [JOINED]: _, ...query } = {} }: Call,
+  { path, query: asked }: Call,
   sink: Sink,
   {
     api,
@@ -34,6 +34,8 @@ export async function passJoinedLogs(
     signal: parent,
   }: { readonly api: ApiStreams; readonly client: string; readonly signal: AbortSignal },
 ): Promise<void> {
+  const query = { ...asked };
+  delete query[JOINED];
   const ids = (path.split("/").at(-2) ?? "").split(/,|%2C/i);
   if (ids.length > JOINED_LOGS_MAX) throw invalid(`a log has at most ${JOINED_LOGS_MAX} services`);
   if (!ids.every((id) => /^\w+$/.test(id)))

@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { send } from "../../client/api.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import type { Action, ActionWork } from "../actions/action.ts";
+import { anySignal } from "../any-signal.ts";
 import { changeApi, pageApi } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
 import { withoutBidi } from "../core/text.ts";
@@ -29,7 +30,9 @@ interface Run {
 
 /** Throws unless the server answers now. A change that waited for a connection or a manager would run when nobody expects it. */
 async function mustAnswer(signal: AbortSignal): Promise<void> {
-  const limited = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]);
+  const late = new AbortController();
+  browserClock.after(ANSWER_MS, () => late.abort());
+  const limited = anySignal(signal, late.signal);
   try {
     await send(changeApi(limited), "GET /skep/v1/whoami");
   } catch (error) {

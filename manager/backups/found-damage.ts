@@ -122,7 +122,8 @@ export async function forgetDamage(
   modules: DataModules,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { id, backupDamage } of [...modules.store.view.service.all()]) {
+  const services = [...modules.store.view.service.all()];
+  for (const { id, backupDamage } of services) {
     const copy = backupDamage?.copies.find((one) => isCopyOf(one, file));
     if (copy) await noteRepair(id, copy, "", modules, signal);
   }

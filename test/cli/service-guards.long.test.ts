@@ -282,7 +282,7 @@ describe("the leader's guards", function () {
       (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
         ({ Code }) => Code === "databases-share-data",
       );
-    const [{ Cause = "", Next = "" } = {}] = await found();
+    const { Cause, Next } = (await found())[0]!;
     assert.match(Cause, /replicas of db run two database servers on rows, which is shared storage/);
     await rig.swarm(Next.replace("swarm ", ""));
     assert.deepEqual(await found(), []);

@@ -113,7 +113,7 @@ describe("a merge of a draft with a later deployment", () => {
               .map((key) => [key, sorted(tree[key]!)]),
           );
     const steps = fc.constantFrom("  ", "    ");
-    fc.assert(
+    return fc.assert(
       fc.property(edits(12), edits(3), edits(3), steps, (first, own, other, step) => {
         const base = after({ a: "1" }, first);
         const [mine, theirs] = [after(base, own), after(base, other)];

@@ -27,10 +27,20 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
   ...OPERATIONS.map((page) => ({ page, test: "test/docker/lab/operations.test.ts" })),
   { page: "docs/access.md", words: "oidc set", test: "test/dashboard/login.long.test.ts" },
-  { page: "docs/install.md#install-the-deb,install-the-rpm,install-the-targz,install-with-npm,build-the-packages", test: "test/package/server.test.ts" },
-{ page: "docs/install.md", words: "git+", test: "test/package/npm-release.test.ts" },
-  { page: "docs/configuration.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
-  { page: "docs/docker.md#top,move-a-swarm-to-skep,go-back-to-docker", test: "test/docker/lab/migrate.test.ts" },
+  {
+    page: "docs/install.md#install-the-deb,install-the-rpm,install-the-targz,install-with-npm,build-the-packages",
+    test: "test/package/server.test.ts",
+  },
+  { page: "docs/install.md", words: "git+", test: "test/package/npm-release.test.ts" },
+  {
+    page: "docs/configuration.md",
+    words: "backup-every: 1h",
+    test: "test/node/config-file.test.ts",
+  },
+  {
+    page: "docs/docker.md#top,move-a-swarm-to-skep,go-back-to-docker",
+    test: "test/docker/lab/migrate.test.ts",
+  },
   { page: "docs/monitoring.md#top,check-one-project", test: "test/cli/status.test.ts" },
   { page: "docs/deploying.md#top", test: "test/cli/up.long.test.ts" },
   {
@@ -43,7 +53,10 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   },
   { page: "docs/tutorial.md", test: "test/docker/lab/tutorial.test.ts" },
   { page: "README.md", words: "swarm proxy enable", test: "test/docker/lab/tutorial.test.ts" },
-{ page: "README.md#form-a-swarm,run-and-update-a-service,lose-the-leader", test: "test/docker/lab/readme.test.ts" },
+  {
+    page: "README.md#form-a-swarm,run-and-update-a-service,lose-the-leader",
+    test: "test/docker/lab/readme.test.ts",
+  },
   {
     page: "docs/machines.md#top,add-a-machine,upgrade-skep,log-in-over-ssh,retire-a-machine",
     test: "test/docker/lab/add-nodes.test.ts",

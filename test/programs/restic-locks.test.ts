@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { hostname } from "node:os";
+import { systemClock } from "../../lib/clock.ts";
 import { removeStaleLocks, type Lock, type Locks } from "../../programs/restic-locks.ts";
 
 type Listed = Record<string, Lock | "damaged" | "unreadable">;
@@ -17,7 +18,7 @@ async function commandsFor(first: Listed, then: Listed = first): Promise<string[
 describe("the removal of restic's stale locks", () => {
   /** Its ID belongs to a program that is not restic. */
   const reused = (ageMinutes: number, host = hostname()): Lock => ({
-    time: new Date(Date.now() - ageMinutes * 60_000).toISOString(),
+    time: new Date(systemClock.now() - ageMinutes * 60_000).toISOString(),
     hostname: host,
     pid: process.pid,
   });

@@ -69,7 +69,7 @@ describe("backups after a clock was wrong", () => {
     const files = [on(90, false), ...range(130, 139).map((day) => on(day))];
     const surplus = dropped(view, files, 140);
     assert.ok(surplus.includes(131) && !surplus.includes(90), surplus.join());
-    const copies = [...range(60, 140).map((day) => on(day))];
+    const copies = range(60, 140).map((day) => on(day));
     assert.ok(days(expiredCopies(view, copies, 140 * DAY_MS)).includes(61));
   });
 

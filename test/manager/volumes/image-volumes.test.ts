@@ -691,7 +691,7 @@ describe("a volume that only the image declares", () => {
     await store.update((tx) => {
       // The record has nothing that release 0.6.0 would not have written, so its claims count too.
       for (const copy of tx.view.volumeCopy.all()) assert.deepEqual(copy.unstartedReplicas, []);
-      for (const task of [...tx.view.task.by("service", "shop_db")]) tx.remove("task", task);
+      for (const task of tx.view.task.by("service", "shop_db")) tx.remove("task", task);
     });
     await scale(1);
     assert.deepEqual([...told], ["/app"]);

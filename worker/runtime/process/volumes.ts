@@ -171,10 +171,13 @@ export class Volumes implements VolumeStore {
   }
 
   #read(name: string): Volume {
-    const record = readJsonSync<VolumeRecord>(this.#recordOf(name), {
-      advice: `It has the labels and options of volume ${name}, whose files are not affected. Put back a copy of it. If the volume had no options, you can write {"options":{}} into it`,
-      fits: ({ options }) => typeof options === "object" && options !== null,
-    });
+    const record = readJsonSync<Partial<VolumeRecord> & Pick<VolumeRecord, "options">>(
+      this.#recordOf(name),
+      {
+        advice: `It has the labels and options of volume ${name}, whose files are not affected. Put back a copy of it. If the volume had no options, you can write {"options":{}} into it`,
+        fits: ({ options }) => typeof options === "object" && options !== null,
+      },
+    );
     if (!record) throw new SwarmError("not-found", `${this.#recordOf(name)} is missing`);
     // A record without `labels` has none.
     const { labels = {}, options } = record;
