@@ -307,7 +307,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await search("edit stack", "Edit stack shop");
     await page.getByRole("textbox", { name: "shop.yaml" }).getByText("api_key").first().waitFor();
     await button("Review the plan").click();
-    await page.getByText("Nothing would change").waitFor();
+    await page.getByText("Your edits change no service").waitFor();
     await page.getByText("Variables, other files and options").click();
     await page.getByLabel("Undo changes made outside the files").check();
     await button("Review the plan").click();
