@@ -13,6 +13,22 @@ export function volumeOf({ id }: StoredBackup): string {
   return parseBackupId(id)?.volume ?? "";
 }
 
+/**
+ * The files, where one whose metadata is damaged is in the set that another file names it for. Otherwise the rest of
+ * that set would count as incomplete, and expire.
+ */
+export function withLostSets(files: readonly StoredBackup[]): readonly StoredBackup[] {
+  const isLost = ({ damage, setVolumes }: StoredBackup): boolean =>
+    damage !== "" && setVolumes.length === 0;
+  if (!files.some(isLost)) return files;
+  const sets = new Map(files.map((file) => [setOf(file), file.setVolumes]));
+  return files.map((file) => {
+    const name = isLost(file) ? parseBackupId(file.id) : undefined;
+    const setVolumes = name && sets.get(setIdOf(name));
+    return setVolumes?.includes(volumeOf(file)) ? { ...file, setVolumes } : file;
+  });
+}
+
 /** The files whose set has a file for each of its volumes. Others were left by an attempt that has failed. */
 export function completeAmong(files: readonly StoredBackup[]): readonly StoredBackup[] {
   const present = new Set(files.map((file) => `${setOf(file)}/${volumeOf(file)}`));

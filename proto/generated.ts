@@ -4854,7 +4854,7 @@ export interface StoredBackup {
   readonly isUnasked: boolean;
   /** For an archive: why it is not incremental, if that was recorded. */
   readonly fullReason: string;
-  /** For a tree: the damage that its node has found in it. */
+  /** The damage that its node has found in a tree, or in the index entry of an archive. */
   readonly damage: string;
   /** For an off-site copy: whether it is known to be unreadable, and whether an ancestor of this swarm wrote it. */
   readonly isDamaged: boolean;

@@ -45,6 +45,12 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
     const name = parseBackupId(file.id);
     if (!name) continue;
     const known = backups.get(file.id);
+    const StoredOn = [...(known?.StoredOn ?? []), placeJson(file)];
+    // A damaged copy may have lost its metadata.
+    if (known && file.damage !== "") {
+      backups.set(file.id, { ...known, StoredOn });
+      continue;
+    }
     backups.set(file.id, {
       ID: file.id,
       Service: name.service,
@@ -57,7 +63,7 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
       IsSetIncomplete: !complete.has(file) || undefined,
       DataID: file.dataId,
       SourceNode: file.sourceHostname,
-      StoredOn: [...(known?.StoredOn ?? []), placeJson(file)],
+      StoredOn,
       IsRequested: known?.IsRequested ?? (file.requestedBy !== "" || undefined),
       KeptFor: known?.KeptFor ?? (file.keptFor || undefined),
     });

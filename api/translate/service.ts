@@ -97,12 +97,19 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
   };
 }
 
-function latestSetName({ backupId }: BackupKeepers): string {
+function latestSetName({ backupId }: Pick<BackupKeepers, "backupId">): string {
   const name = parseBackupId(backupId);
   return name ? setIdOf(name) : backupId;
 }
 
-function backupStatusJson({ backupStatus: status }: Service): Docker.Service["BackupStatus"] {
+/** The nodes that store the set without known damage. */
+function soundNodeIds(kept: BackupKeepers, { backupDamage }: Service): readonly string[] {
+  const damaged = backupDamage?.copies.filter((one) => latestSetName(one) === latestSetName(kept));
+  return kept.nodeIds.filter((id) => !damaged?.some(({ nodeId }) => nodeId === id));
+}
+
+function backupStatusJson(service: Service): Docker.Service["BackupStatus"] {
+  const { backupStatus: status } = service;
   if (!status) return undefined;
   const LastSuccessAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
   return {
@@ -112,7 +119,7 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
     Warning: some(status.warning),
     IsOverDefaultLimit: status.isOverDefaultLimit || undefined,
     NotCopied: some(status.notCopied),
-    Keepers: some(Object.values(status.keepers).map(({ nodeIds }) => nodeIds)),
+    Keepers: some(Object.values(status.keepers).map((kept) => soundNodeIds(kept, service))),
     LatestSets: some(Object.values(status.keepers).map(latestSetName)),
   };
 }

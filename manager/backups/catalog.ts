@@ -13,7 +13,7 @@ import {
   SwarmError,
 } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
-import { setOf } from "../../model/backup-sets.ts";
+import { setOf, withLostSets } from "../../model/backup-sets.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import {
   BackupFileWorkStep as Step,
@@ -34,7 +34,7 @@ import { madeAtMs } from "./retention.ts";
 import { stacksByService } from "./stack-services.ts";
 import { withReasons } from "./retention-state.ts";
 import { noteDeletion } from "./deleted-sets.ts";
-import { forgetDamage, noteDamage } from "./found-damage.ts";
+import { forgetDamage, noteDamage, noteMarks } from "./found-damage.ts";
 import { openedBySwarm } from "./swarm-key.ts";
 
 const ASKED_AT_ONCE = 32;
@@ -66,12 +66,14 @@ export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
   return { nodeId, work: { kind: "backupFile", backupFile: make("BackupFileWork", fields) } };
 }
 
+/** Lists the backups on a node, and records the damage that the listing shows. */
 export async function listNode(
-  { nodes, clock, team }: DataModules,
+  modules: DataModules,
   node: Node,
   service: string,
   signal: AbortSignal,
 ): Promise<Partial<Catalog>> {
+  const { nodes, clock, team } = modules;
   const nodeId = node.id;
   const hostname = hostnameOf(node);
   const unasked = (reason: string): Partial<Catalog> => ({ unasked: [{ nodeId, reason }] });
@@ -85,8 +87,7 @@ export async function listNode(
       if (output.kind !== "inventory") continue;
       hasBackupDir = output.inventory.hasBackupDir;
       for (const backup of output.inventory.backups)
-        if (parseBackupId(backup.id) && (!team || backup.teamId === team.id))
-          backups.push({ ...backup, nodeId, hostname });
+        if (parseBackupId(backup.id)) backups.push({ ...backup, nodeId, hostname });
       if (backups.length > NODE_BACKUPS_MAX)
         return unasked(`node ${hostname} has more than ${NODE_BACKUPS_MAX} backups`);
     }
@@ -94,7 +95,9 @@ export async function listNode(
     if (signal.aborted || !isSwarmError(error)) throw error;
     return unasked(limit.signal.aborted ? `node ${hostname}: ${error.message}` : error.message);
   }
-  return { backups, backupNodes: [{ node, hasBackupDir }] };
+  await noteMarks(backups, modules, signal);
+  const visible = backups.filter(({ teamId }) => !team || teamId === team.id);
+  return { backups: visible, backupNodes: [{ node, hasBackupDir }] };
 }
 
 function joined(parts: readonly Partial<Catalog>[]): Catalog {
@@ -118,8 +121,9 @@ export async function readCatalog(
     ),
   );
   const catalog = joined(all);
-  // Plain copies first: readers take the first copy, and an encrypted one has to pass through the leader for decryption.
-  const backups = catalog.backups.toSorted((a, b) => Number(a.isSealed) - Number(b.isSealed));
+  // Readers take the first copy, so damaged ones come last. An encrypted one has to pass through the leader for decryption.
+  const rank = ({ damage, isSealed }: StoredBackup): number => (damage ? 2 : 0) + Number(isSealed);
+  const backups = withLostSets(catalog.backups).toSorted((a, b) => rank(a) - rank(b));
   return { ...catalog, backups };
 }
 

@@ -12,7 +12,7 @@ import { madeAtMs } from "./retention.ts";
 import { ownNamesOf } from "./retention-state.ts";
 
 const TEXT_CHARS_MAX = 500;
-/** Limits the list. Further damaged incremental backups stay marked on their nodes, so a later backup records them. */
+/** Limits the list. Further damaged incremental backups stay marked on their nodes, so a later listing records them. */
 const COPIES_MAX = 64;
 
 export function isCopyOf(copy: DamagedCopy, { id, nodeId }: StoredBackup): boolean {
@@ -27,15 +27,23 @@ function write(tx: Transaction, service: Service, copies: readonly DamagedCopy[]
     : "Its repair is pending";
   const backupAtMs = service.backupStatus?.madeAtMs ?? 0;
   const backupDamage = first
-    ? { text: `${first.text}${more}. ${obstacle}`, backupAtMs, copies: copies.slice(0, COPIES_MAX) }
+    ? { text: `${first.text}${more}. ${obstacle}`, backupAtMs, copies }
     : null;
   tx.update("service", { ...service, backupDamage });
 }
 
-function add(tx: Transaction, file: StoredBackup, damage: string): void {
-  const service = makerOf(tx.view, file);
+/** The service that has yet to record the damage of `file`, and has room for it. */
+function recorderOf(view: StoreView, file: StoredBackup): Service | undefined {
+  const service = makerOf(view, file);
   const known = service?.backupDamage?.copies ?? [];
-  if (!service || known.some((copy) => isCopyOf(copy, file))) return;
+  const isNew = known.length < COPIES_MAX && !known.some((copy) => isCopyOf(copy, file));
+  return isNew ? service : undefined;
+}
+
+function add(tx: Transaction, file: StoredBackup, damage: string): void {
+  const service = recorderOf(tx.view, file);
+  if (!service) return;
+  const known = service.backupDamage?.copies ?? [];
   const text = `${file.id} on ${file.hostname}: ${damage}`.slice(0, TEXT_CHARS_MAX);
   write(tx, service, [...known, { backupId: file.id, nodeId: file.nodeId, text, obstacle: "" }]);
 }
@@ -84,14 +92,26 @@ export async function noteDamage(
   }
 }
 
-/** Notes the backups that their nodes have marked as damaged. */
+/**
+ * Records those of `files` that their nodes list as damaged. A failed write does not throw, because a restore needs
+ * the listing, and the next listing shows the damage again.
+ */
 export async function noteMarks(
   files: readonly StoredBackup[],
-  { store }: DataModules,
+  { store, log }: DataModules,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const file of files)
-    await store.update((tx) => add(tx, file, file.damage), decidedBy("a damaged backup", signal));
+  try {
+    for (const file of files)
+      if (file.damage !== "" && recorderOf(store.view, file))
+        await store.update(
+          (tx) => add(tx, file, file.damage),
+          decidedBy("a damaged backup", signal),
+        );
+  } catch (error) {
+    signal.throwIfAborted();
+    log.error({ reason: messageOf(error) }, "a damaged backup could not be recorded");
+  }
 }
 
 /** Stores why `copy` could not be repaired. An empty `obstacle` means that it is sound or gone, and removes its record. */

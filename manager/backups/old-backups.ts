@@ -31,8 +31,13 @@ export function convertedArchive(
 /** The manifest of a converted archive is made from the bytes that were read, so it does not prove that those are unchanged. */
 export function warnOfConversion(file: StoredBackup, client: Reporter): void {
   if (!needsConversion(file)) return;
+  const { id, hostname, damage, isIncremental } = file;
+  // The checksums of a tree are in its index, not in its metadata.
+  const outcome = isIncremental ? "Its files are verified by their checksums" : "Check the data";
   warn(
     client,
-    `Backup ${file.id} has no record of its node or checksum, because it is from Skep 0.3.0 or its index entry was lost: check the data.`,
+    damage
+      ? `Backup ${id} on ${hostname} is damaged: ${damage}. ${outcome}.`
+      : `Backup ${id} has no record of its node or checksum, because it is from Skep 0.3.0 or its index entry was lost: check the data.`,
   );
 }

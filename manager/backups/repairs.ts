@@ -96,7 +96,7 @@ async function repairCopy(
   return (
     failures[0] ??
     (silent[0] ? `no sound copy was found, and ${silent[0]}` : undefined) ??
-    `it has no sound copy. ${rest}To give it up before it expires, run "${remove}"`
+    `it has no sound copy. ${rest}To give it up, run "${remove}"`
   );
 }
 

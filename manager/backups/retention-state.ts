@@ -55,7 +55,10 @@ export function* retentionsIn(
     );
     const complete = completeAmong(current);
     const latest = new Set(complete.filter(({ id }) => noted.includes(id)).map(setOf));
-    const itsOwn = complete.filter((file) => madeAtMs(file) > sinceMs || latest.has(setOf(file)));
+    const itsOwn = complete
+      .filter((file) => madeAtMs(file) > sinceMs || latest.has(setOf(file)))
+      // A file whose metadata is damaged has no known lineage, so no other file can be compared with it.
+      .filter(({ damage, sourceNodeId }) => damage === "" || sourceNodeId !== "");
     const byVolume = groupBy(newestFirst(itsOwn, latestMs), directoryOf);
     const made = [...byVolume.values()].map(([newest]) => newest);
     const own = ownNamesOf(view, service).flatMap((one) => byName.get(one) ?? []);

@@ -130,8 +130,7 @@ export class ScheduledSet {
 
   /** Records the earlier backups that their nodes know to be damaged, so that they are repaired. */
   async noteDamage(): Promise<void> {
-    const damaged = this.#older().filter(({ damage }) => damage !== "");
-    await noteMarks(damaged, this.#modules, this.#client.signal);
+    await noteMarks(this.#older(), this.#modules, this.#client.signal);
   }
 
   /** Deletes the sets that expire because of this one. The caller must have recorded this set in the store first. */

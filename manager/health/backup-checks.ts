@@ -157,9 +157,9 @@ function findingsOf(
     ),
     ...found(
       "volume-backup-lost",
-      `the last backup of service ${name} is no longer in the swarm`,
+      `the last backup of service ${name} ${damage ? "has no sound copy" : "is no longer in the swarm"}`,
       isGone
-        ? `it was deleted, or the nodes that had it were removed, and no off-site copy of it is known. "${LIST}" shows what is left`
+        ? `it was ${damage ? "damaged or " : ""}deleted, or the nodes that had it were removed, and no off-site copy of it is known. "${LIST}" shows what is left`
         : undefined,
       `swarm backup create ${shellWord(name)}`,
     ),

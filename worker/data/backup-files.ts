@@ -66,8 +66,11 @@ async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
 
 /** A backup as its index entry describes it. Without an entry, only the ID is known. */
 async function describe(dir: string, id: string): Promise<StoredBackup> {
-  const index = await readFacts(indexIn(dir, id));
-  return backupFrom(id, index["version"] === INDEX_FORMAT ? index : {});
+  const path = indexIn(dir, id);
+  const index = await readFacts(path);
+  const isDamaged = index["version"] === undefined && (await exists(path));
+  const backup = backupFrom(id, index["version"] === INDEX_FORMAT ? index : {});
+  return { ...backup, damage: isDamaged ? `${path} cannot be read` : "" };
 }
 
 export class BackupFiles implements BackupStore {

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { serviceJson } from "../../../api/translate/service.ts";
-import { removeBackup, removeFile } from "../../../manager/backups/catalog.ts";
+import { readCatalog, removeBackup, removeFile } from "../../../manager/backups/catalog.ts";
+import { warnOfConversion } from "../../../manager/backups/old-backups.ts";
 import { repairBackups, runRepairs } from "../../../manager/backups/repairs.ts";
 import { Coverage } from "../../../manager/store/backup-coverage.ts";
+import { withReasons } from "../../../manager/backups/retention-state.ts";
 import { ownCapabilities } from "../../../model/capability.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -83,6 +85,63 @@ describe("a damaged set", function () {
     assert.equal(finding(), "");
     assert.equal((await world.sets())[0]?.dataId, set.dataId);
     await world.mustRestore(set);
+  });
+
+  // The files are missing after a crash in the middle of a repair.
+  for (const [script, part] of Object.entries({
+    ": >set.json": "set.json",
+    "rm index.gz": "index.gz",
+    "rm -r data": "data",
+  }))
+    it(`is a finding once it is listed after "${script}", and is repaired in place`, async () => {
+      await open(["m1", "m2"]);
+      const set = await world.save();
+      const { ino } = fs.statSync(world.dataOf(set, ".."));
+      world.sh(script, world.dataOf(set, ".."));
+      const { backups } = await readCatalog(world.modules, "", signal);
+      assert.ok(finding().includes(world.dataOf(set, "..", part)), finding());
+      assert.deepEqual([backups.at(-1)?.nodeId, backups.at(-1)?.setVolumes], ["m1", ["data"]]);
+      await repair();
+      assert.equal((await world.sets())[0]?.damage, "");
+      assert.equal(finding(), "");
+      assert.equal(fs.statSync(world.dataOf(set, "..")).ino, ino);
+      await world.mustRestore(set);
+    });
+
+  it("with an emptied index entry of its archive is a finding once it is listed, and is repaired", async () => {
+    await open(["m1", "m2"]);
+    world.withRsync.clear();
+    const set = await world.save();
+    const entry = world.sh("find $PWD -name '*.tar.json'", world.path("m1")).trim();
+    fs.truncateSync(entry);
+    await world.sets();
+    assert.ok(finding().includes(`${entry} cannot be read`), finding());
+    await repair();
+    // Only the damaged entry knew why this node has an archive.
+    assert.deepEqual(await world.sets(), [{ ...set, fullReason: "" }]);
+    assert.equal(finding(), "");
+  });
+
+  it("is not the last backup if its only copy has lost its metadata", async () => {
+    await open(["m1"]);
+    const [first, set] = [await world.save(), await world.save()];
+    for (const other of await world.sets("w1")) await removeFile(world.modules, other, signal);
+    await world.store.update((tx) => {
+      const keepers = { "1": { backupId: set.id, nodeIds: ["m1"] } };
+      const volumeBackup = make("VolumeBackup", { schedule: "0 3 * * *", keep: 5 });
+      const backupStatus = make("BackupStatus", { keepers });
+      tx.update("service", { ...db(), backupStatus, spec: { ...db().spec!, volumeBackup } });
+    });
+    const keepers = () => serviceJson(db(), undefined).BackupStatus?.Keepers;
+    assert.deepEqual(keepers(), [["m1"]]);
+    world.sh(": >../set.json", world.dataOf(set));
+    const files = await world.sets();
+    assert.deepEqual(keepers(), [[]]);
+    const [kept] = withReasons(world.store.view, { files, minAgeMs: 0 }, world.clock.now());
+    assert.deepEqual([kept?.id, kept?.keptFor], [first.id, "last"]);
+    const told: unknown[] = [];
+    warnOfConversion(files[1]!, { signal, report: ({ message }) => void told.push(message) });
+    assert.match(told.join(), /on m1 is damaged: .*\/set\.json cannot be read/);
   });
 
   for (const passphrase of [undefined, "sesame"])

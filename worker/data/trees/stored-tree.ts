@@ -100,18 +100,27 @@ export class StoredTree {
 
   /** `rereadFrom` is the position in the index at which the next check begins. */
   async facts(): Promise<StoredBackup & { readonly format: number; readonly rereadFrom: number }> {
-    const facts = await readFacts(join(this.dir, "set.json"));
+    const path = join(this.dir, "set.json");
+    const facts = await readFacts(path);
     const number = (key: string): number => Number(facts[key]) || 0;
-    const noted = await this.#marks.read(this.dir);
+    const noted =
+      (await this.#marks.read(this.dir)) || (await this.#missingPart(number("version")));
     return {
       ...backupFrom(this.id, facts),
       isIncremental: true,
       sizeBytes: number("sizeBytes"),
       addedBytes: number("addedBytes"),
-      damage: number("version") === 0 ? "its set.json cannot be read" : noted,
+      damage: number("version") === 0 ? `${path} cannot be read` : noted,
       format: number("version"),
       rereadFrom: number("rereadFrom"),
     };
+  }
+
+  /** Names a missing part of the tree; empty if there is none. A newer format may have other parts. */
+  async #missingPart(format: number): Promise<string> {
+    for (const path of format > TREE_FORMAT ? [] : [this.data, join(this.dir, "index.gz")])
+      if (!(await exists(path))) return `${path} is missing`;
+    return "";
   }
 
   /**
@@ -121,15 +130,16 @@ export class StoredTree {
   async index(spool: Spool): Promise<Spooled<Entry>> {
     const { format } = await this.facts();
     if (format > TREE_FORMAT) throw newerFormat(`backup ${this.id}`, format, TREE_FORMAT);
+    const path = join(this.dir, "index.gz");
     try {
-      const index = await readList<Entry>(join(this.dir, "index.gz"), spool);
+      const index = await readList<Entry>(path, spool);
       await mustBeTree(index);
       return index;
     } catch (error) {
       // These errors do not show that the index is damaged.
       if (spool.signal.aborted || isSwarmError(error, "unavailable")) throw error;
       if (isErrnoException(error, "EMFILE", "ENFILE", "ENOMEM", "EACCES")) throw error;
-      throw await this.noteDamage(`its index cannot be read (${messageOf(error)})`);
+      throw await this.noteDamage(`its index ${path} cannot be read (${messageOf(error)})`);
     }
   }
 

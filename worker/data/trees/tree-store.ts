@@ -1,6 +1,5 @@
 /** The incremental backups ("trees") that this node stores, as `volume-trees/ID/` in a backup directory (decision 39). */
 import { dirname, join, resolve } from "node:path";
-import { isErrnoException } from "../../../lib/errno.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { joined } from "../../../contract/volume-archive/archive.ts";
 import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
@@ -122,15 +121,18 @@ export class TreeStore {
   }
 
   async remove(id: string, signal?: AbortSignal): Promise<void> {
-    for (const root of await existing(this.#roots, (one) => join(one, checked(id)))) {
-      // Rename before deleting, so that a half-deleted tree is never listed.
-      const doomed = join(root, UNFINISHED, `removed-${newId(this.#modules.random)}`);
-      await mkdir(dirname(doomed), { recursive: true, mode: 0o700 });
-      await rename(join(root, id), doomed).catch(orElse(undefined));
-      await this.#marks.clear(join(root, id));
-      await syncPath(dirname(join(root, id)));
-      await removeAll(doomed, signal);
-    }
+    for (const root of await existing(this.#roots, (one) => join(one, checked(id))))
+      await this.#removeFrom(root, id, signal);
+  }
+
+  async #removeFrom(root: string, id: string, signal?: AbortSignal): Promise<void> {
+    // Rename before deleting, so that a half-deleted tree is never listed.
+    const doomed = join(root, UNFINISHED, `removed-${newId(this.#modules.random)}`);
+    await mkdir(dirname(doomed), { recursive: true, mode: 0o700 });
+    await rename(join(root, id), doomed).catch(orElse(undefined));
+    await this.#marks.clear(join(root, id));
+    await syncPath(dirname(join(root, id)));
+    await removeAll(doomed, signal);
   }
 
   async *step(
@@ -311,20 +313,28 @@ export class TreeStore {
     await mkdir(dirname(target.dir), { recursive: true, mode: 0o700 });
     // The rename commits the tree, so everything else must be on disk first.
     for (const path of [join(built, "index.gz"), built]) await syncPath(path);
-    if (replaces) {
-      const damaged = await this.open(backup.id);
-      await rename(damaged.dir, join(draft.dir, "replaced")).catch(async (error: unknown) => {
-        // A tree from before `--backup-dir` was set may be on another disk.
-        if (!isErrnoException(error, "EXDEV")) throw error;
-        await this.remove(backup.id, signal);
-      });
-    }
-    if (await exists(target.dir)) await mustBeSame(target, index, spool);
+    const damaged = replaces ? await this.open(backup.id) : undefined;
+    if (damaged?.dir === target.dir) await replaceParts(target, built, join(draft.dir, "replaced"));
+    else if (await exists(target.dir)) await mustBeSame(target, index, spool);
     else await rename(built, target.dir);
-    if (replaces) await this.#marks.clear(target.dir);
+    if (damaged) await this.#marks.clear(target.dir);
     for (const up of ["..", "../..", "../../.."]) await syncPath(join(target.dir, up));
+    // A tree from before `--backup-dir` was set is in another directory.
+    if (damaged && damaged.dir !== target.dir)
+      await this.#removeFrom(join(damaged.dir, "../../.."), backup.id, signal);
     await removeAll(draft.dir, signal);
   }
+}
+
+/**
+ * Moves the parts of the tree in `built` into `tree`, and the former files to `aside`. No rename can exchange two
+ * directories. The tree's own directory stays, so after a crash the tree is still listed, as damaged if it has no files.
+ */
+async function replaceParts(tree: StoredTree, built: string, aside: string): Promise<void> {
+  await rename(tree.data, aside).catch(orElse(undefined));
+  for (const name of ["data", "index.gz", "set.json"])
+    await rename(join(built, name), join(tree.dir, name));
+  await syncPath(tree.dir);
 }
 
 /** Undefined for a tree whose index is damaged or too new, or that was removed meanwhile. */
