@@ -255,6 +255,7 @@ export class Worker {
         plane?.portTroubles.onNews(listener),
         this.conditions.onNews(listener),
         announcement.onNews(listener),
+        network.onNews(listener),
         this.#binds?.onNews(listener),
       ];
       return () => releases.forEach((release) => release?.());

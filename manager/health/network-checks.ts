@@ -7,13 +7,22 @@ import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
 import { isCutOff, overlayPorts } from "./encryption-checks.ts";
 
+/** A node that was away is probed again within this time. Until then, reports about it may be from its absence. */
+const PROBED_AGAIN_MS = 20_000;
+
 /** Finds nodes that other nodes do not reach, although the managers do. */
 export const overlays: Check = (facts) => {
-  const { nodes = [], services = [] } = facts;
+  const { nodes = [], services = [], times = [], nowMs } = facts;
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   if (ready.length < 2) return undefined;
-  const findings = ready
-    .filter(({ Status }) => Status.UnreachableFrom !== undefined)
+  const justBack = new Set(
+    times
+      .filter(({ StateSince }) => Math.abs(nowMs - Date.parse(StateSince)) < PROBED_AGAIN_MS)
+      .map(({ ID }) => ID),
+  );
+  const reported = ready.filter(({ Status }) => Status.UnreachableFrom !== undefined);
+  const findings = reported
+    .filter(({ ID }) => !justBack.has(ID))
     .map((node): KnownFinding => ({
       Code: "node-unreachable",
       Level: "broken",
@@ -31,7 +40,7 @@ export const overlays: Check = (facts) => {
   const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
   // Nor do they probe a node that cannot encrypt.
   const isCut = ready.some((node) => isCutOff(node, facts));
-  return { well: isInUse && !isCut ? "overlays" : "", findings };
+  return { well: isInUse && !isCut && reported.length === 0 ? "overlays" : "", findings };
 };
 
 /** Checks that networks have addresses left, and the pools subnets for new ones. */

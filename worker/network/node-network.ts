@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { abortable } from "../../lib/abort.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import { sleep } from "../../lib/clock.ts";
@@ -12,6 +13,7 @@ import type {
   NodeNetworking,
   OverlayNetwork,
   Task,
+  SilentPeer,
 } from "../../proto/generated.ts";
 import { NO_NETWORK, type ListeningProbe, type TaskNetwork } from "../runtime/runtime.ts";
 import { awaitListening, heldPorts } from "./await-listening.ts";
@@ -66,6 +68,8 @@ export class NodeNetwork {
   /** By network id, this node's own address there as configured in the data plane; empty if it has none. */
   #inForce: ReadonlyMap<string, string> = new Map();
   #networking: NodeNetworking | null = null;
+  #silentPeers: readonly SilentPeer[] = [];
+  readonly #listeners = new Set<() => void>();
   #isSaved = true;
   #isSaving = false;
 
@@ -77,9 +81,23 @@ export class NodeNetwork {
     const { plane } = modules;
     this.#detours = new Detours(nodeId);
     const onRound = async (): Promise<void> => {
+      this.#noteSilentPeers();
       if (plane) await this.#turns.run(() => this.#follow([], plane));
     };
     this.#doctor = plane && new NetworkDoctor({ nodeId }, { ...modules, plane, onRound });
+  }
+
+  #noteSilentPeers(): void {
+    const before = this.#silentPeers;
+    this.#silentPeers = this.#doctor?.silentPeers() ?? [];
+    if (!isDeepStrictEqual(before, this.#silentPeers))
+      for (const listener of this.#listeners) listener();
+  }
+
+  /** Calls `listener` when the description has to be sent again; returns the unsubscriber. */
+  onNews(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
   /** Counters for metrics; undefined if the node takes no part in the cluster's networks. */
@@ -144,8 +162,7 @@ export class NodeNetwork {
   async describe(signal: AbortSignal, address?: string): Promise<NodeNetworking | null> {
     const { plane } = this.#modules;
     if (plane) this.#networking = await plane.describe(signal, address);
-    const silentPeers = this.#doctor?.silentPeers() ?? [];
-    return this.#networking && { ...this.#networking, silentPeers };
+    return this.#networking && { ...this.#networking, silentPeers: this.#silentPeers };
   }
 
   /**

@@ -65,6 +65,24 @@ describe("a node's networks", () => {
     await network.close();
   });
 
+  it("have news as soon as another node counts as silent, and as soon as it answers", async () => {
+    const peers = new Map([["n2", { address: "10.1.2.2", underlay: "192.0.2.2" }]]);
+    const paths = [{ networkId: "net1", network: "front", address: "10.1.2.1", mtu: 1450, peers }];
+    let answer: number | undefined;
+    const probe = async (probes: readonly unknown[]) => probes.map(() => answer);
+    const { clock, network } = open(
+      Object.assign(new FakeDataPlane(), { paths: () => paths, probe }),
+    );
+    let news = 0;
+    network.onNews(() => news++);
+    await clock.advance(30_000);
+    assert.equal(news, 1);
+    answer = 1;
+    await clock.advance(10_000);
+    assert.equal(news, 2);
+    await network.close();
+  });
+
   it("report what a task is waiting for after a delay", async () => {
     const { clock, network } = open();
     const reasonOf = async (): Promise<string> => {

@@ -109,6 +109,12 @@ describe("the status of a path", () => {
     assert.deepEqual(watch.silentPeers(), []);
   });
 
+  it("is not reported once the node has answered, although connections still avoid it", () => {
+    note(SILENT);
+    note(WELL, 1);
+    assert.deepEqual([watch.silentPeers(), watch.in("silent")], [[], [path]]);
+  });
+
   it("distinguishes a small MTU from an unresponsive path", () => {
     note(NARROW);
     assert.deepEqual([watch.in("narrow").length, watch.silentPeers().length], [1, 0]);

@@ -107,11 +107,14 @@ export class PathWatch {
     return (this.#doubts.get(keyOf(path))?.silences ?? 0) >= ROUNDS;
   }
 
-  /** The unresponsive nodes, for the managers. Changes only when several rounds agree. */
+  /**
+   * The unresponsive nodes, for the managers. One answer takes a node off the list, because the managers would take the
+   * silence during its reboot for a fault as soon as it is ready again.
+   */
   silentPeers(): readonly SilentPeer[] {
     const heard = new Map<string, boolean>();
-    for (const { state, path, isHeard } of this.#doubts.values())
-      if (state === "silent") heard.set(path.nodeId, (heard.get(path.nodeId) ?? false) || isHeard);
+    for (const { silences, path, isHeard } of this.#doubts.values())
+      if (silences >= ROUNDS) heard.set(path.nodeId, (heard.get(path.nodeId) ?? false) || isHeard);
     return [...heard]
       .map(([nodeId, is]) => ({ nodeId, heard: is }))
       .toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1))
