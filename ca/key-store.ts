@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Clock } from "../lib/clock.ts";
 import {
   failedPrecondition,
+  hasReason,
   isSwarmError,
   messageOf,
   type SwarmError,
@@ -35,13 +36,26 @@ const CALLS_MAX = 64;
 /** Key of `details` that marks an unusable certificate, as opposed to a failing disk. */
 const TROUBLE = "certificate";
 
+const DATE_REASONS: readonly ErrorReason[] = ["certificate-expired", "certificate-not-yet-valid"];
+
 /** The error for a node whose certificate cannot be used: `what` describes the problem, and `next` the next step. */
 export function unusableCertificate(
   what: string,
   reason: ErrorReason,
   { cause, next = REJOIN }: { readonly cause?: unknown; readonly next?: string } = {},
 ): SwarmError {
-  return failedPrecondition(`${what}. ${next}`, { cause, details: { reason, [TROUBLE]: what } });
+  const first = DATE_REASONS.includes(reason)
+    ? "If the clock is wrong, set it: the node then starts by itself. Only if it is right: "
+    : "";
+  return failedPrecondition(`${what}. ${first}${next}`, {
+    cause,
+    details: { reason, [TROUBLE]: what },
+  });
+}
+
+/** The reason of `error` if it says that the certificate is not valid by the machine's clock, which may be wrong. */
+export function dateReasonOf(error: unknown): ErrorReason | undefined {
+  return DATE_REASONS.find((reason) => hasReason(error, reason));
 }
 
 /** The problem with the node's certificate if `error` says that the node needs a new one; otherwise undefined. */
@@ -240,20 +254,17 @@ export class KeyStore {
     }
     if (outdated === "accept") return;
     const now = this.#clock.now();
-    if (now < Date.parse(leaf.validFrom)) {
-      const clock = new Date(now).toUTCString();
+    const clock = `this machine's clock says ${new Date(now).toUTCString()}`;
+    if (now < Date.parse(leaf.validFrom))
       throw unusableCertificate(
-        `${path} is valid from ${leaf.validFrom} on, and this machine's clock says ${clock}`,
+        `${clock}, but ${path} is valid only from ${leaf.validFrom} on`,
         "certificate-not-yet-valid",
-        { next: `If that is wrong, set the clock and start again. Otherwise: ${REJOIN}` },
       );
-    }
-    if (now > Date.parse(leaf.validTo)) {
+    if (now > Date.parse(leaf.validTo))
       throw unusableCertificate(
-        `${path} expired at ${leaf.validTo} while the node was off`,
+        `${clock}, and ${path} expired at ${leaf.validTo}`,
         "certificate-expired",
       );
-    }
   }
 
   #writeKey(name: string, key: string): Promise<void> {

@@ -1,4 +1,9 @@
-import { certificateTrouble, unusableCertificate, type KeyStore } from "../ca/key-store.ts";
+import {
+  certificateTrouble,
+  dateReasonOf,
+  unusableCertificate,
+  type KeyStore,
+} from "../ca/key-store.ts";
 import type { CaModules } from "../ca/root.ts";
 import { isSwarmError, messageOf } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
@@ -35,7 +40,7 @@ export async function certificateOf(
   } catch (error) {
     const reason = certificateTrouble(error);
     if (!isManager || reason === undefined) throw error;
-    const material = await reissueCertificate(saved, reason, unlockKey, modules);
+    const material = await reissueCertificate(saved, error, unlockKey, modules);
     await keys.save(material);
     log.warn({ nodeId, reason }, "this manager has made itself a new certificate");
     return material;
@@ -44,7 +49,7 @@ export async function certificateOf(
 
 async function reissueCertificate(
   { nodeId, clusterId }: SavedMembership,
-  reason: string,
+  trouble: unknown,
   unlockKey: Uint8Array | null,
   modules: CertificateModules,
 ): Promise<TlsMaterial> {
@@ -55,8 +60,7 @@ async function reissueCertificate(
     return await certifyByState(own, unlockKey, modules);
   } catch (error) {
     if (!isSwarmError(error, "not-found")) throw error;
-    throw unusableCertificate(`${reason}, and ${messageOf(error)}`, "no-raft-state", {
-      cause: error,
-    });
+    const what = `${certificateTrouble(trouble)}, and ${messageOf(error)}`;
+    throw unusableCertificate(what, dateReasonOf(trouble) ?? "no-raft-state", { cause: error });
   }
 }

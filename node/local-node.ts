@@ -1,6 +1,6 @@
 import { parseIdentity } from "../ca/identity.ts";
 import { joinCluster } from "../ca/join.ts";
-import { certificateTrouble } from "../ca/key-store.ts";
+import { certificateTrouble, dateReasonOf } from "../ca/key-store.ts";
 import { abortable, linked, type Linked } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
@@ -68,6 +68,9 @@ const ASK_AGAIN_MS = 500;
 const VOTER_WAIT_MS = 10_000;
 const VOTER_LOOK_MS = 20;
 
+/** How often a node tries to start while its certificate is not valid by the machine's clock. */
+const DATE_RETRY_MS = 5_000;
+
 /** For this long after a start, requests wait for the membership to resume instead of failing. */
 export const RESUME_WAIT_MS = 15_000;
 
@@ -89,6 +92,7 @@ export class LocalNode implements SwarmNode {
   /** Like {@link #resuming}, but also pending before {@link resume} is called, when the API already answers. */
   readonly #resumeEnded = Promise.withResolvers<unknown>();
   readonly #createdAtMs: number;
+  readonly #onFailure: (error: unknown) => void;
   /** Aborts a join that is still contacting the managers and has stored nothing yet. */
   #asking: Linked | undefined;
 
@@ -108,6 +112,7 @@ export class LocalNode implements SwarmNode {
     this.#awaitedListeners = modules.awaitedListeners ?? (() => []);
     this.#keeper = new AddressKeeper(this.#membership, this.#modules);
     this.#keeper.run().catch(onFailure);
+    this.#onFailure = onFailure;
     this.#createdAtMs = modules.clock.monotonic();
     if (!saved) this.#resumeEnded.resolve(undefined);
   }
@@ -156,10 +161,38 @@ export class LocalNode implements SwarmNode {
       return;
     }
     if (!saved) return;
-    await this.#membership.begin(signal, async (life) => {
-      const start = await this.#membership.earlierMembership(saved, unlockKey);
-      await this.#keeper.resume(start, life);
-    });
+    const start = (asker: AbortSignal): Promise<void> =>
+      this.#membership.begin(asker, async (life) => {
+        const earlier = await this.#membership.earlierMembership(saved, unlockKey);
+        await this.#keeper.resume(earlier, life);
+      });
+    try {
+      await start(signal);
+    } catch (error) {
+      if (dateReasonOf(error)) void this.#startOnceValid(start);
+      throw error;
+    }
+  }
+
+  /** Repeats `start` while it fails because of the date, since the clock may be corrected. Ends if the node leaves. */
+  async #startOnceValid(start: (asker: AbortSignal) => Promise<void>): Promise<void> {
+    const membership = this.#membership;
+    const { clock, log } = this.#modules;
+    for (;;)
+      try {
+        await sleep(clock, DATE_RETRY_MS, membership.life);
+        if (membership.state !== "error" || membership.member) return;
+        if (membership.isChanging) continue;
+        const started = start(membership.life);
+        this.#resuming = started.catch(() => {}); // later changes only wait for its end
+        await started;
+        return log.info({}, "the node's certificate is valid now, and the node has started");
+      } catch (error) {
+        if (dateReasonOf(error)) continue;
+        if (membership.life.aborted || isLocked(error)) return;
+        if (!isStranded(error)) return this.#onFailure(error);
+        return log.error({ err: error }, "the node cannot resume its membership in the swarm");
+      }
   }
 
   get #saved(): SavedMembership | undefined {

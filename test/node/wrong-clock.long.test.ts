@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rename, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseIdentity } from "../../ca/identity.ts";
@@ -107,6 +107,21 @@ describe("a swarm that was made while the clock was two years ahead", () => {
       return parseIdentity(pem).notBeforeMs < systemClock.now();
     });
     await eventually("no certificate is named", async () => !(await early()));
+  });
+
+  it("starts a manager that cannot certify itself as soon as its clock is corrected", async () => {
+    await start("m");
+    await api("m", "POST", "/swarm/init", AT_OWN_ADDRESS);
+    await stop("m");
+    // Like a manager that was just promoted, it has no Raft state with its own record.
+    await rename(join(dir, "m", "raft"), join(dir, "raft"));
+    let clock = AHEAD;
+    await start("m", { ...systemClock, now: () => clock.now() });
+    const local = () => running.get("m")!.node.localState();
+    assert.match(local().error, /^this machine's clock says .* If the clock is wrong, .* leave/);
+    await rename(join(dir, "raft"), join(dir, "m", "raft"));
+    clock = systemClock;
+    await eventually("it has started", () => local().state === "active");
   });
 
   it("names a root that is not valid yet, and takes a new node after the advised rotation", async () => {
