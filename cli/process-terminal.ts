@@ -4,13 +4,14 @@ const ROWS_UNKNOWN = 24;
 
 export const COLUMNS_UNKNOWN = 80;
 
-/** The signals that users send to programs. Those of job control are missing, because they concern this process. */
+/** The signals that users send to programs. Those that stop a job are missing, because they concern this process. */
 const FORWARDED_SIGNALS = [
   "SIGHUP",
   "SIGQUIT",
   "SIGUSR1",
   "SIGUSR2",
   "SIGALRM",
+  "SIGCONT",
   "SIGWINCH",
 ] as const;
 

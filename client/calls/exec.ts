@@ -161,6 +161,9 @@ async function sendInput(
   }
 }
 
+/** As a shell reports a command that SIGINT has ended. */
+const INTERRUPTED_STATUS = 130;
+
 const CUT = "the connection was closed before the command ended";
 
 async function* chunksOf(socket: Duplex): AsyncIterable<Uint8Array> {
@@ -204,7 +207,7 @@ function sendSize(socket: Duplex, terminal: ExecTerminal): void {
 
 /**
  * Connects the user's terminal to the command at the other end of `socket`, and returns the command's exit status.
- * The first Ctrl-C is sent to the command; the second ends the session and the command. With a TTY, the command
+ * Signals are sent to the command, but a second SIGINT ends the session and the command, with status 130. With a TTY, the command
  * gets every key. When `signal` aborts, both end.
  */
 export async function runExec(
@@ -220,7 +223,7 @@ export async function runExec(
   const releases = [
     onAbort(signal, () => socket.destroy()),
     terminal.onInterrupt((name) => {
-      if (interrupts++ > 0) socket.destroy();
+      if (name === "SIGINT" && ++interrupts > 1) socket.destroy();
       else forward(name);
     }),
   ];
@@ -234,6 +237,10 @@ export async function runExec(
   sending.catch(() => socket.destroy());
   try {
     return await receive(socket, terminal, link.signal);
+  } catch (error) {
+    if (interrupts < 2) throw error;
+    terminal.errors.write("Interrupted twice: the command is ended without waiting for it.\n");
+    return INTERRUPTED_STATUS;
   } finally {
     link.abort();
     for (const release of releases) release();

@@ -180,13 +180,27 @@ describe("a remote command", () => {
   });
 
   it("gets the first Ctrl-C, and is disconnected by the second", async () => {
-    const { far, interrupt, code } = await session();
+    const { far, shown, interrupt, code } = await session();
     const seen = frames(far, 1);
     interrupt("SIGINT");
     assert.deepEqual(await seen, [[EXEC_FRAMES.signal, "SIGINT"]]);
     interrupt("SIGINT");
-    await assert.rejects(code);
+    assert.equal(await code, 130);
+    assert.match(String(shown.read()), /^Interrupted twice/);
     far.destroy();
+  });
+
+  it("gets SIGTERM before and after Ctrl-C, and its status is returned", async () => {
+    const { far, interrupt, code } = await session();
+    const names = ["SIGTERM", "SIGINT", "SIGTERM"] as const;
+    const seen = frames(far, names.length);
+    for (const name of names) interrupt(name);
+    assert.deepEqual(
+      await seen,
+      names.map((name) => [EXEC_FRAMES.signal, name]),
+    );
+    far.end(encodeFrame(EXEC_FRAMES.exit, Buffer.from("7")));
+    assert.equal(await code, 7);
   });
 
   it("reports why it was disconnected", async () => {
