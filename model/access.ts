@@ -34,6 +34,14 @@ export function isValid(token: AccessToken | undefined, view: AccessView, nowMs:
   return !token.spec?.parentId || isValid(view.accessToken.get(token.spec.parentId), view, nowMs);
 }
 
+/** Whether the token is invalid for good. One that was made in the future is not: this clock may be the wrong one. */
+export function hasEnded(token: AccessToken | undefined, view: AccessView, nowMs: number): boolean {
+  if (!token || token.expiresAtMs <= nowMs) return true;
+  const { providerId, parentId } = token.spec ?? {};
+  if (providerId && !view.identityProvider.get(providerId)) return true;
+  return parentId ? hasEnded(view.accessToken.get(parentId), view, nowMs) : false;
+}
+
 export interface ManagerAddress {
   readonly nodeId: string;
   readonly controlAddr: string;

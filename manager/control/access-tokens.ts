@@ -4,7 +4,13 @@ import { verifiedName } from "../../contract/local-user.ts";
 import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
-import { isNodeSession, isValid, PROVIDER_USER_PREFIX, subjectsOf } from "../../model/access.ts";
+import {
+  hasEnded,
+  isNodeSession,
+  isValid,
+  PROVIDER_USER_PREFIX,
+  subjectsOf,
+} from "../../model/access.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TokenPurpose,
@@ -111,7 +117,7 @@ function expiredViewersOf(view: Transaction["view"], nowMs: number): readonly Ac
 function pruneTokens(tx: Transaction, nowMs: number): void {
   const kept = new Set(expiredViewersOf(tx.view, nowMs));
   const ended = [...tx.view.accessToken.all()].filter(
-    (one) => !isValid(one, tx.view, nowMs) && !kept.has(one),
+    (one) => hasEnded(one, tx.view, nowMs) && !kept.has(one),
   );
   for (const one of ended.slice(0, PRUNED_MAX)) tx.remove("accessToken", one);
 }

@@ -51,6 +51,15 @@ describe("control: access tokens, teams and role bindings", () => {
     assert.equal(h.store.view.accessToken.size, 1);
   });
 
+  it("refuses tokens only while the clock is behind, even if another is created then", async () => {
+    const child = await create({ parentId: (await create()).id });
+    now -= 1e9;
+    assert.equal((await holder("digest-1")).token, null);
+    await create();
+    now += 1e9;
+    assert.equal((await holder("digest-1")).token?.id, child.id);
+  });
+
   it("ends a token with its parent, does not renew it, and prunes both", async () => {
     const child = await create({ parentId: (await create()).id }, { lifetimeMs: 9000 });
     now += 1000;
