@@ -6,8 +6,12 @@ const HOUR_MS = 60 * MINUTE_MS;
 
 const HOURS_PER_DAY = 24;
 
-/** Formats a duration in docker's rounded words: `5 minutes`, `About an hour`. */
+/** Clocks of machines may differ by this much. A time further in the future shows that a clock is or was wrong. */
+const SKEW_MS_MAX = MINUTE_MS;
+
+/** Formats a duration in docker's rounded words: `5 minutes`, `About an hour`. A negative one is `An unknown time`. */
 export function humanDuration(ms: number): string {
+  if (ms < -SKEW_MS_MAX) return "An unknown time";
   const seconds = Math.floor(ms / SECOND_MS);
   if (seconds < 1) return "Less than a second";
   if (seconds === 1) return "1 second";
@@ -25,9 +29,10 @@ export function humanDuration(ms: number): string {
   return `${Math.floor(days / 365)} years`;
 }
 
-/** Formats the time since an RFC 3339 time: `5 minutes ago`. Empty without a time. */
+/** Formats the time since an RFC 3339 time: `5 minutes ago`, `2 years in the future`. Empty without a time. */
 export function ago(time: string | undefined, now: number): string {
   const at = Date.parse(time ?? "");
+  if (at - now > SKEW_MS_MAX) return `${humanDuration(at - now)} in the future`;
   return Number.isNaN(at) ? "" : `${humanDuration(now - at)} ago`;
 }
 

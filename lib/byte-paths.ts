@@ -41,10 +41,18 @@ export function pathBytes(path: string): Buffer {
 
 /** For messages. A path with raw bytes is written as `$'men\xfc'`, which can be pasted into a shell. */
 export function quotedPath(path: string): string {
-  if (!hasRawBytes(path)) return JSON.stringify(path);
+  return hasRawBytes(path) ? listedPath(path) : JSON.stringify(path);
+}
+
+/** Raw bytes, control characters, and characters that change the direction of the text after them. */
+const UNPRINTABLE = /[\p{Cc}\u2028-\u202e\u2066-\u2069\uEF80-\uEFFF]/u;
+
+/** For lists. Only a path that cannot be printed as it is gets the quotes `$'…'`. */
+export function listedPath(path: string): string {
+  if (!UNPRINTABLE.test(path)) return path;
   const escaped = (character: string): string =>
     pathBytes(character)
       .toString("hex")
       .replaceAll(/../g, String.raw`\x$&`);
-  return `$'${path.replaceAll(/[\p{Cc}\uEF80-\uEFFF'\\]/gu, escaped)}'`;
+  return `$'${path.replaceAll(new RegExp(`${UNPRINTABLE.source}|['\\\\]`, "gu"), escaped)}'`;
 }

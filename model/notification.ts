@@ -45,8 +45,8 @@ export function inert(text: string): string {
     .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
     // Schemes of URLs, and emoji codes.
     .replaceAll(/:(?=\S)/g, "∶")
-    // Bare domains and addresses become links too.
-    .replaceAll(/(?<=\S)[.\u3002](?=[^\s\d.()"',;])|(?<=www)\.(?=\d)/gi, "[.]")
+    // Bare domains and addresses become links too. `skep.volume=` and `deploy.labels` are no domains.
+    .replaceAll(/(?<=\S)[.\u3002](?=[^\s\d.()"',;])(?!volume=|labels\))|(?<=www)\.(?=\d)/gi, "[.]")
     .replaceAll(/(?<=\d\.\d{1,3}\.\d{1,3})\.(?=\d)/g, "[.]");
 }
 
@@ -83,9 +83,9 @@ const COMMAND = new RegExp(
 /** A backtick would end the code, and chat systems act on angle brackets even inside it. */
 const UNQUOTABLE = /[<>`]|[^ -~\p{L}\p{N}]/u;
 
-/** The places in a word at which a mention, an entity or a link would begin. `.tar` and `.json` are no domains. */
+/** The places in a word at which a mention, an entity or a link would begin. `.tar`, `.json` and `.volume=` are no domains. */
 const ACTIVE_PLACES =
-  /(?<=@)(?=\S)|(?<=&)(?=[^\s&])|(?<=\])(?=\()|(?<=[a-z]:)(?=[^\s\d])|(?<=[^\s/]\.)(?=\p{L})(?!(?:tar|json)(?: |$))/giu;
+  /(?<=@)(?=\S)|(?<=&)(?=[^\s&])|(?<=\])(?=\()|(?<=[a-z]:)(?=[^\s\d])|(?<=[^\s/]\.)(?=\p{L})(?!(?:tar|json)(?: |$)|volume=)/giu;
 
 /**
  * A command as inline code; undefined if it cannot be shown safely. Some chat systems show code as ordinary text, so
@@ -96,13 +96,25 @@ function pasteable(command: string): string | undefined {
   return `\`${command.replaceAll(ACTIVE_PLACES, "''")}\``;
 }
 
+/** Like {@link pasteable}, but as ordinary text, so only for a command without characters of markup. */
+function pasteableAsProse(command: string): string | undefined {
+  if (!/^(?:[a-z\d .,:=/'-]|(?<=[a-z\d])_(?=[a-z\d])|&&(?= ))+$/i.test(command)) return undefined;
+  // Outside of code, emoji codes and addresses are active too.
+  const morePlaces = /(?<=:)(?=[^\s'])|(?<=www\.|\d\.\d{1,3}\.\d{1,3}\.)(?=\d)/gi;
+  return command.replaceAll(ACTIVE_PLACES, "''").replaceAll(morePlaces, "''");
+}
+
 /** Inert text of at most `charsMax` characters, with commands that can be pasted. A command is never cut. */
-export function chatText(text: string, charsMax: number): string {
+export function chatText(
+  text: string,
+  charsMax: number,
+  showCommand: (command: string) => string | undefined = pasteable,
+): string {
   let shown = "";
   // After each piece of prose come the two groups of a match, of which one is undefined.
   for (const [at, part] of text.split(COMMAND).entries()) {
     if (!part) continue;
-    const code = at % 3 === 1 ? pasteable(part) : undefined;
+    const code = at % 3 === 1 ? showCommand(part) : undefined;
     const next = shown + (code ?? inert(part));
     if (Array.from(next).length >= charsMax) return code ? `${shown}…` : clipped(next, charsMax);
     shown = next;
@@ -115,7 +127,8 @@ function lineOf({ State, Level, Cause, Evidence, Next }: Notice): string {
   const next = Next && chatText(`. Next: ${Next}`, NEXT_CHARS_MAX);
   const problem = `${Level.toUpperCase()}: ${Cause}${Evidence && `: ${Evidence}`}`;
   // The evidence may quote a task's output, which must not look like Skep's advice.
-  return clipped(inert(problem), LINE_CHARS_MAX - next.length) + next;
+  const charsMax = LINE_CHARS_MAX - next.length;
+  return chatText(clipped(problem, 2 * LINE_CHARS_MAX), charsMax, pasteableAsProse) + next;
 }
 
 function titleOf({ ClusterID, ClusterName, Manager }: Sender): string {

@@ -1,5 +1,6 @@
 import type { JoinToken } from "../../contract/api/skep-types.ts";
 import { ago, humanDuration } from "../../lib/ago.ts";
+import { isMadeAhead } from "../../lib/schedule.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
@@ -21,8 +22,10 @@ export const JOIN_TOKEN_LISTING: Listing<JoinToken> = {
 };
 
 /** When a token expires: `in 23 hours`, `5 minutes ago`, `never`. */
-function expiry({ ExpiresAt }: JoinToken, now: number): string {
+function expiry({ CreatedAt, ExpiresAt }: JoinToken, now: number): string {
   if (ExpiresAt === undefined) return "never";
+  if (isMadeAhead(Date.parse(CreatedAt), Date.parse(ExpiresAt), now))
+    return "not valid: created in the future";
   const left = Date.parse(ExpiresAt) - now;
   return left > 0 ? `in ${humanDuration(left).toLowerCase()}` : ago(ExpiresAt, now);
 }

@@ -10,7 +10,8 @@ const LINES_MAX = 20;
 function replicaLine(service: string, { Slot, Data, Stops, Waits, MayWait }: ReplicaFate): string {
   const replica = `${service}.${Slot}`;
   if (MayWait) return `${replica} will be down if it writes to its image's volume while it stops`;
-  const data = Data.length > 0 ? `its data in ${Data.join(", ")}` : "its data";
+  // A replica without data of its own can be bound to its node too, for example by the services that it runs beside.
+  const data = Data.length > 0 ? `its data in ${Data.join(", ")}` : "its node";
   if (!Waits)
     return `${replica} ${Stops ? "starts" : "would start"} on another node without ${data}`;
   return Stops

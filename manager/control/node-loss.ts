@@ -207,7 +207,9 @@ function explanationOf(
   isEvictionNeeded: boolean,
 ): string {
   const waiting = replicas.filter(({ stops, waits }) => stops && waits).length;
-  if (waiting > 0 && waiting === forecast?.waiting) return "it waits for the node with its data";
+  const hasData = replicas.some(({ data }) => data.length > 0);
+  if (waiting > 0 && waiting === forecast?.waiting)
+    return hasData ? "it waits for the node with its data" : "it waits for its node";
   const eviction = "it has shared storage, and moves only after swarm node evict";
   return forecast?.explanation || (isEvictionNeeded ? eviction : "");
 }

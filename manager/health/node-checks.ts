@@ -180,6 +180,17 @@ function neverConnected({ ID, CreatedAt, Spec }: Node, nowMs: number): KnownFind
   };
 }
 
+/** A node is declared down long before this, so a longer time in another state may be a step of the clock. */
+const UNDECIDED_MS_MAX = 86_400_000;
+
+/** How long a node has been in `state`: `for 5 minutes`. */
+function spanText(state: string, sinceMs: number, nowMs: number): string {
+  if (!(sinceMs > 0)) return "for an unknown time";
+  if (state !== "down" && nowMs - sinceMs > UNDECIDED_MS_MAX)
+    return `since ${new Date(sinceMs).toISOString()}, and the clock now says ${new Date(nowMs).toISOString()}`;
+  return `for ${humanDuration(nowMs - sinceMs).toLowerCase()}`;
+}
+
 export const nodesUp: Check = (facts) => {
   const { nodes, managers, times = [], nowMs, host } = facts;
   if (!nodes) return undefined;
@@ -193,7 +204,7 @@ export const nodesUp: Check = (facts) => {
   const findings = away.map((node): KnownFinding => {
     const { ID, Status } = node;
     const since = Date.parse(timesOf.get(ID)?.StateSince ?? "");
-    const span = since > 0 ? humanDuration(nowMs - since).toLowerCase() : "an unknown time";
+    const span = spanText(Status.State, since, nowMs);
     const Subject = { Kind: "node", ID, Name: nodeName(node) } as const;
     if (isUnsupportedStatus(Status.Message ?? ""))
       return {
@@ -211,7 +222,7 @@ export const nodesUp: Check = (facts) => {
         Level: "warning",
         Subject,
         Cause: `node ${Subject.Name} runs, but cannot reach the leader ${aboutNode(facts, leader.NodeID).Name} at ${leader.Addr}`,
-        Evidence: `it answers another manager, and is ${Status.State} for ${span}`,
+        Evidence: `it answers another manager, and is ${Status.State} ${span}`,
         Next: on(facts, Subject, probeCommand(leader.Addr)),
       };
     return {
@@ -219,7 +230,7 @@ export const nodesUp: Check = (facts) => {
       Level: "warning",
       Subject,
       Cause: `node ${nodeName(node)} is ${Status.State}`,
-      Evidence: `for ${span}${Status.Message ? `, ${absenceText(node)}` : ""}`,
+      Evidence: `${span}${Status.Message ? `, ${absenceText(node)}` : ""}`,
       Next: `${rejoinAdvice(node, since, host?.Move)}${nextFor(node, (nameCounts.get(Subject.Name) ?? 0) > 1, facts)}`,
     };
   });

@@ -79,7 +79,7 @@ type Found = Omit<KnownFinding, "Subject" | "Level"> & Partial<Pick<KnownFinding
 const counted = (count: number): string => (count >= SLOTS_SHOWN_MAX ? "many" : String(count));
 
 function since(task: Task, now: number): string {
-  return `${humanDuration(Math.max(0, now - changedAt(task))).toLowerCase()} ago`;
+  return `${humanDuration(now - changedAt(task)).toLowerCase()} ago`;
 }
 
 function failedRun({ service, name, word, slots, now }: Examined): Found | undefined {

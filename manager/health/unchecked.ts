@@ -34,7 +34,8 @@ export function withoutCondition(type: ConditionType, check: Check): Check {
 export function uncheckedOnSilent(facts: Facts): readonly string[] {
   const nodes = (facts.nodes ?? []).filter(({ Status }) => Status.State !== "ready");
   const managers = (facts.managers ?? [])
-    .filter(({ Report }) => !Report)
+    // A worker gets no reports. It only tests whether the managers accept connections.
+    .filter(({ Report, Error: error }) => !Report && (facts.swarm.ControlAvailable || error))
     .map(({ NodeID, Addr }) => aboutNode(facts, NodeID).Name || Addr);
   return [
     nodes.length > 0 && `conditions and certificate of ${someNames(nodes)} (not ready)`,

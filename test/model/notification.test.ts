@@ -94,6 +94,27 @@ describe("the body of a notification", () => {
     assert.doesNotMatch(notificationOf([notice], SENDER).text, /`/);
   });
 
+  it("leaves commands and labels in the evidence so that they can be pasted, without links", () => {
+    const shown = (Evidence: string) =>
+      notificationOf([{ ...noticeWith("c"), Evidence, Next: "" }], SENDER).text.split("c: ")[1];
+    for (const text of [
+      "If it is disposable (also in its deploy.labels): swarm service update --label-add skep.volume=start-empty shop_db. Then wait",
+      "update with the label skep.volume=start-empty",
+      "To go on: swarm node activate m1 && swarm service move db.1",
+    ])
+      assert.equal(shown(text), text);
+    assert.equal(
+      shown("Or: swarm volume choose /srv/a.com --node 10.0.0.1"),
+      "Or: swarm volume choose /srv/a.''com --node 10.0.0.''1",
+    );
+    for (const piece of PIECES)
+      for (const word of [`a${piece}com`, `${piece}a${piece}`])
+        assert.doesNotMatch(
+          shown(`Or: swarm x ${word}`)?.replaceAll(":''", "").replaceAll("&& ", "") ?? "@",
+          ACTIVE,
+        );
+  });
+
   it("keeps the next step of a long finding whole, and names the swarm", () => {
     const notice = { ...noticeWith("a".repeat(400)), Next: "swarm task why web" };
     const { text } = notificationOf([notice], { ...SENDER, ClusterName: "shop @here" });

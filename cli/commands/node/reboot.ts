@@ -35,8 +35,8 @@ interface RebootFlags extends LoginFlags {
   readonly yes?: boolean;
 }
 
-/** The services with data that have no replica left while one of the nodes reboots. */
-function stoppedDatabases(forecasts: readonly RebootForecast[]): readonly string[] {
+/** The services that are bound to their nodes, and have no replica left while one of the nodes reboots. */
+function stoppedServices(forecasts: readonly RebootForecast[]): readonly string[] {
   const stopped = forecasts
     .flatMap(({ loss }) => loss.Services)
     .filter(
@@ -53,11 +53,11 @@ async function askToReboot(
   flags: RebootFlags,
   context: Context,
 ): Promise<void> {
-  const databases = stoppedDatabases(forecasts);
+  const stopped = stoppedServices(forecasts);
   // Whoever names a node has chosen it, as for a drain.
-  if (flags.all && !flags.yes && !context.terminal.isInputTTY && databases.length > 0)
+  if (flags.all && !flags.yes && !context.terminal.isInputTTY && stopped.length > 0)
     throw failedPrecondition(
-      `no node was rebooted, because services with data would be down: ${namesText(databases)}. To accept that, add --yes`,
+      `no node was rebooted, because services that are bound to their nodes would be down: ${namesText(stopped)}. To accept that, add --yes`,
     );
   const [only, other] = forecasts;
   if (!only || forecasts.every(({ outages }) => outages.length === 0)) return;

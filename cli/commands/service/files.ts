@@ -2,7 +2,7 @@ import { text } from "node:stream/consumers";
 import { callTo } from "../../../client/api.ts";
 import { operate, operation } from "../../../client/calls/operation.ts";
 import type { SetFile } from "../../../contract/api/data-types.ts";
-import { hasRawBytes, quotedPath } from "../../../lib/byte-paths.ts";
+import { listedPath } from "../../../lib/byte-paths.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { writeCopy } from "../../../lib/proved-file.ts";
 import { write } from "../../../lib/stream-write.ts";
@@ -54,7 +54,7 @@ function tableOf(lines: string, options: ListOptions): string {
     Type: file.Type,
     Size: file.Size === undefined ? "-" : formatBytes(file.Size),
     ModifiedAt: file.ModifiedAt?.replace(/\.\d+Z$/, "Z") ?? "-",
-    Path: printable(hasRawBytes(file.Path) && !options.quiet ? quotedPath(file.Path) : file.Path),
+    Path: options.quiet ? printable(file.Path) : listedPath(file.Path),
     Set: file.Set,
   }));
   return renderListing(LISTING, rows, options);

@@ -242,7 +242,7 @@ function waitingEntries({ swarm, changes, now }: Known): readonly Entry[] {
       const about = change === "" ? reason : `${reason}. It would fit if you: ${change}`;
       return entry(
         { kind: "task", id: task.ID, name },
-        [name, humanDuration(Math.max(0, now - inStateSince(task))).toLowerCase(), about],
+        [name, humanDuration(now - inStateSince(task)).toLowerCase(), about],
         about,
         [["What each node lacks", `swarm task why ${shellWord(name)}`]],
       );

@@ -514,6 +514,36 @@ describe("the checks of nodes and managers", () => {
     assert.match(Passed.join(), /logs \(2 of 3 managers\),clocks \(2 of 3 managers\)/);
   });
 
+  it("do not say on a worker that a manager which accepts connections gives no answer", () => {
+    const swarm = { ...WELL.swarm, ControlAvailable: false };
+    const reached = { NodeID: "", Addr: "a:2377", RaftReachable: true };
+    const managers = [reached, { ...reached, Addr: "b:2377", Error: "refused" }];
+    const { Unknown } = diagnose({ ...WELL, swarm, managers, nodes: undefined });
+    assert.deepEqual(Unknown?.slice(1), [
+      "log, state, clock and disk of manager b:2377 (no answer)",
+    ]);
+  });
+
+  const m3Since = (ms: number) => [
+    { ...times("m3", 60), StateSince: new Date(NOW + ms).toISOString() },
+  ];
+
+  it("wait for new probes of a node that has just come back", () => {
+    const cutOff = { ...node("m3"), Status: { State: "ready", UnreachableFrom: ["m1", "m2"] } };
+    const nodes = [node("m1"), node("m2"), cutOff];
+    assert.deepEqual(found({ nodes, times: m3Since(-5_000) }).codes, []);
+    assert.deepEqual(found({ nodes, times: m3Since(-25_000) }).codes, ["node-unreachable host-m3"]);
+  });
+
+  it("do not take a step of the clock for the length of an absence", () => {
+    const told = (state: string, days: number): string =>
+      found({ nodes: [node("m1"), node("m2"), node("m3", state)], times: m3Since(days * DAY_MS) })
+        .text;
+    assert.match(told("down", 730), /is down: for an unknown time/);
+    assert.match(told("disconnected", -730), /disconnected: since 2024-.* clock now says 2026-/);
+    assert.match(told("down", -3), /is down: for 3 days/);
+  });
+
   it("name what they could not check of a node that is away, and still resolve the rest", () => {
     const facts = {
       ...WELL,
