@@ -128,7 +128,7 @@ describe("a damaged set", function () {
     for (const other of await world.sets("w1")) await removeFile(world.modules, other, signal);
     await world.store.update((tx) => {
       const keepers = { "1": { backupId: set.id, nodeIds: ["m1"] } };
-      const volumeBackup = make("VolumeBackup", { schedule: "0 3 * * *", keep: 5 });
+      const volumeBackup = make("VolumeBackup", { cron: "0 3 * * *", keep: 5 });
       const backupStatus = make("BackupStatus", { keepers });
       tx.update("service", { ...db(), backupStatus, spec: { ...db().spec!, volumeBackup } });
     });
