@@ -11,7 +11,7 @@ import {
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
-import { neededFiles } from "./needed-image-volumes.ts";
+import { neededFiles } from "../../model/data/needed-files.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";

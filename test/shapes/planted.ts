@@ -213,7 +213,7 @@ const IN_EDITS: readonly Bug[] = [
     invariants: ["two-writers"],
     mutant: managerMutant(
       ["rename-overlaps", "a renamed service runs beside the old one"],
-      [PLANNER, "prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec));", "[];"],
+      [PLANNER, "prune ? [] : match.leftOver.filter((spec) => !match.isInactive(spec));", "[];"],
     ),
   },
   {

@@ -2,21 +2,21 @@
  * Tells a node which of a replica's files its next task must still see. A new image may declare other volumes, and so
  * hide or drop them. The leader decides, because only it knows which files a user has given up on purpose.
  */
-import { containersOf, imagesOf } from "../../model/containers.ts";
-import { lastStarted } from "../../model/data/image-data.ts";
+import { containersOf, imagesOf } from "../containers.ts";
+import { lastStarted } from "./image-data.ts";
 import {
   imageOwnerOf,
   imageReplicaOf,
   imageVolumesOf,
   mayMountImageVolume,
-} from "../../model/data/image-volumes.ts";
-import { replicaKey, replicaOfTask, type Replica } from "../../model/data/volume-copies.ts";
-import { nodeScopeOf, volumeAt, volumesOf } from "../../model/data/volume-mounts.ts";
-import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
-import { hasStarted } from "../../model/data/volume-use.ts";
-import { oneOffName } from "../../model/one-off-name.ts";
-import { nameOf } from "../../model/owner.ts";
-import { hasEnded } from "../../model/task-state.ts";
+} from "./image-volumes.ts";
+import { replicaKey, replicaOfTask, type Replica } from "./volume-copies.ts";
+import { nodeScopeOf, volumeAt, volumesOf } from "./volume-mounts.ts";
+import { hasWaitPolicy, type DataContext } from "./volume-policy.ts";
+import { hasStarted } from "./volume-use.ts";
+import { oneOffName } from "../one-off-name.ts";
+import { nameOf } from "../owner.ts";
+import { hasEnded } from "../task-state.ts";
 import { MountType, UpdateStatusState, type Mount, type Task } from "../../proto/generated.ts";
 
 type Context = Pick<DataContext, "service" | "cluster" | "volumes">;
