@@ -31,7 +31,7 @@ export interface StackInputs {
 export interface StoredPath {
   readonly Kind: PathKind | undefined;
   readonly Files?: readonly ProjectFile[];
-  /** From format 4 on, beside `Files`. */
+  /** The directories below the path, recorded together with `Files`. Absent if `StoredCompose.Format` is below 4. */
   readonly Directories?: readonly ProjectFile[];
   readonly IsLink?: true;
 }
@@ -142,7 +142,8 @@ function readableText(text: string, path: string, strings: ReadonlySet<string>):
     const isDeployed = strings.has(line.trimStart()) || strings.has(`${name}=${value}`);
     return [isDeployed ? line : `${name}=${hidden(value, `${name} of the file ${path}`)}`];
   });
-  // The comment prevents this excerpt from becoming the content of a secret or config.
+  // Append a comment with a placeholder. Content with a placeholder is never deployed, so this redacted text cannot
+  // become a secret or config.
   return [...lines, `# ${hiddenValue(`the file ${path}`)}`].join("\n");
 }
 
@@ -192,7 +193,7 @@ export class InputRecorder {
         storedAt(path, ({ Directories = project.directoriesIn?.(path, except) }) => ({
           Directories,
         })).Directories,
-      // Only a note depends on them, so they are not recorded.
+      // Sockets, pipes, devices and dangling links are only named in a note to the user, so they are not recorded.
       othersIn: (path, except) => project.othersIn?.(path, except) ?? [],
       isLink: (path) =>
         Boolean(project.isLink?.(path) && storedAt(path, () => ({ IsLink: true })).IsLink),
@@ -262,7 +263,8 @@ export class InputRecorder {
     for (const { scope, name, value, at } of this.#uses) {
       const values = scopes.get(scope) ?? new Map<string, string>();
       scopes.set(scope, values);
-      // A file that is read in two scopes may see two values.
+      // A file that is included twice with different variables may see two values for one name. The record holds one
+      // value per file and name, so such a variable becomes a placeholder.
       const key = `${scope} ${name}`;
       const isUnique = !firstValues.has(key) || firstValues.get(key) === value;
       firstValues.set(key, isUnique ? value : null);

@@ -29,8 +29,9 @@ function isSamePort(a: PortConfig, b: PortConfig): boolean {
 }
 
 /**
- * Checks the ports that `spec` adds to `stored` against those of the hosts' programs: returns warnings for an admin, and throws
- * 403 for others. It also warns of ports that a firewall closes, and with `namesOpenPorts` names the others too.
+ * Checks whether the published ports that `spec` adds to `stored` conflict with programs on the nodes: returns warnings
+ * for an admin, and throws 403 for other users. It also warns of added ports that a node's firewall closes. With
+ * `namesOpenPorts`, it also reports on how many nodes each of the other added ports is opened.
  */
 export async function checkHostPorts(
   request: ApiRequest,

@@ -25,7 +25,10 @@ function ipamConfigsJson(ipam: IpamOptions | null): Docker.AddressPool[] {
   }));
 }
 
-/** Adds to the user's options the one by which Docker shows serial address allocation, which Skep uses. */
+/**
+ * The IPAM driver's options; null if the user has set none. An overlay's also get Docker's option for serial
+ * allocation, because the managers always assign its addresses in sequence.
+ */
 function ipamDriverOptions(
   network: Network,
   options: Readonly<Record<string, string>>,

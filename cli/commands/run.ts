@@ -15,7 +15,10 @@ interface Flags extends CommandFlags {
   readonly withVolumes?: boolean;
 }
 
-/** The run itself reports a service that cannot be read. */
+/**
+ * Warns that the one-off task does not mount the service's volumes. A failure to read the service is ignored here,
+ * because `startRun` reports it.
+ */
 async function warnOfVolumes(api: Api, id: string, { err }: Context): Promise<void> {
   const { Spec } = (await send(api, "GET /services/:id", { id }).catch(onCode(undefined))) ?? {};
   const targets = (Spec?.TaskTemplate.ContainerSpec?.Mounts ?? [])

@@ -37,7 +37,8 @@ const OVERRIDE_NAMES = ["compose", "docker-compose"].flatMap((stem) => [
 ]);
 
 /**
- * Reads a stack from its files and prints its warnings. If `name` is empty, the files contain it, or else it is `unnamed`.
+ * Reads a stack from its files and prints its warnings. If `name` is empty, the stack takes the files' top-level
+ * `name`, or else `unnamed`. Compose mode prefers `COMPOSE_PROJECT_NAME`, and falls back to the folder's name.
  * @param remembered the stacks that are in Compose mode
  * @throws SwarmError `invalid` with every error, `not-found` without a Compose file
  */

@@ -16,8 +16,8 @@ export interface Use {
   readonly subpath: string;
   readonly isWritten: boolean;
   /**
-   * `bind`, `local`, `image`, or else the mount's type and driver. A volume name can be mapped only to a volume of the
-   * same kind.
+   * `bind`, `local`, `image`, or else the mount's type, driver and options. If a deployment changes a mount's source,
+   * the new volume name can be mapped to the old volume only if both have the same kind.
    */
   readonly kind: string;
 }
@@ -71,7 +71,10 @@ export function writesOf(spec: ServiceSpec): readonly Use[] {
   return usesOf(spec).filter(({ isWritten }) => isWritten);
 }
 
-/** The name that the volumes of the service's image begin with; empty if it keeps none. */
+/**
+ * The name prefix of the volumes that are created for the `VOLUME` paths of the service's image. Empty for one-off runs
+ * and the proxy, whose image volumes are not kept.
+ */
 export function imageOwnerOf(spec: ServiceSpec): string {
   return imageVolumeOwner(nameOf(spec), spec.Labels);
 }

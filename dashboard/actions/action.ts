@@ -23,9 +23,15 @@ export type Values = (name: string) => string;
 export interface ActionWork extends Retrying {
   readonly api: Requests;
   readonly clock: Pick<Clock, "after" | "monotonic">;
-  /** Runs an operation on data, and shows its steps until it ends. If the managers store it, and so its result, the dialog can be closed earlier. */
+  /**
+   * Runs a volume or backup operation, and shows its progress until it ends. Set `isStored` if the managers record the
+   * operation and its result: the user may then close the dialog once it has begun.
+   */
   readonly operate: (call: Call, options?: { readonly isStored: boolean }) => Promise<void>;
-  /** The label that the user is limited to, which new objects need; empty if there is none. */
+  /**
+   * The label (`key` or `key=value`) that limits which objects the user may change, so new objects must carry it. Empty
+   * if the user has no such limit.
+   */
   readonly ownLabel: string;
   /** Adds a line that the user should read. The dialog then stays open. */
   readonly onWarning: (text: string) => void;

@@ -106,7 +106,8 @@ export async function repairBackups(
   modules: DataModules,
   signal: AbortSignal,
 ): Promise<void> {
-  // The newest first: they are needed most, and an older tree then shares their files.
+  // Repair the newest backups first: they are needed most, and an older incremental backup can then hard-link the files
+  // of its repaired successor.
   const copies = (backupDamage?.copies ?? []).toSorted((a, b) =>
     a.backupId < b.backupId ? 1 : -1,
   );

@@ -89,8 +89,8 @@ export const systemWeb: Web = {
       path: url.pathname + url.search,
       headers: { ...headers, Host: url.hostname, "User-Agent": USER_AGENT },
       servername: url.hostname,
-      // The certificate is not verified: it may be a CDN's, a private CA's, or expired. No request carries a secret
-      // that gives access to content.
+      // The certificate is not verified: it may be a CDN's, a private CA's, or expired. An impostor gains no access to
+      // a site's content: the key in the `Skep-Check` header authorizes only the site check.
       rejectUnauthorized: false,
       agent: false,
       signal,

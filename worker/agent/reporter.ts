@@ -86,7 +86,8 @@ export class Reporter {
   report(task: Task, status: TaskStatus): void {
     const { id, desiredState } = task;
     const isBusy = this.#clock.monotonic() < this.#busyUntil;
-    // A status that is pending or being sent is followed as usual: its acknowledgement must not count for this one.
+    // Never defer a status while an earlier one of the task is pending or in flight. `#sendBatch` looks only at
+    // `#pending`, so it would count the earlier acknowledgement for the deferred status.
     const isQueued = this.#unacknowledged.has(id) && !this.#deferred.delete(id);
     if (isBusy && !isQueued && isDeferrable(task, status)) {
       this.#deferred.set(id, status);
@@ -96,7 +97,7 @@ export class Reporter {
     if (isStarting(status.state, desiredState)) this.#starting.add(id);
     else this.#starting.delete(id);
     const isLast = status.state === TaskState.RUNNING && this.#starting.size === 0;
-    // An update stops the predecessor when it hears of this.
+    // A stop-first update stops the old task only once the managers know that its replacement is READY.
     const isPrepared = status.state === TaskState.READY && desiredState === TaskState.READY;
     if (
       isLast ||

@@ -18,7 +18,10 @@ export interface OpenKernelPlaneOptions {
   readonly nodeId: string;
   /** Socket of the local engine, `unix:///path`; empty if the node runs no containers. */
   readonly dockerHost: string;
-  /** A private directory for the fabric's process; created if missing. */
+  /**
+   * A private directory for `skep-fabric`, the process that serves the overlays' DNS and the engine's network driver;
+   * created if missing.
+   */
   readonly fabricDir: string;
   /** A private directory for the node's WireGuard key; created if missing. */
   readonly tunnelDir: string;

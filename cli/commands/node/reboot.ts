@@ -54,7 +54,8 @@ async function askToReboot(
   context: Context,
 ): Promise<void> {
   const stopped = stoppedServices(forecasts);
-  // Whoever names a node has chosen it, as for a drain.
+  // Without a terminal, only --all needs --yes: a user who names a node accepts its downtime, as with `swarm node
+  // drain`.
   if (flags.all && !flags.yes && !context.terminal.isInputTTY && stopped.length > 0)
     throw failedPrecondition(
       `no node was rebooted, because services that are bound to their nodes would be down: ${namesText(stopped)}. To accept that, add --yes`,
@@ -108,7 +109,8 @@ export function addNodeReboot(command: SwarmCommand, context: Context): void {
           context.err.write("\nNo further node is rebooted. Repeat the command to continue.\n");
         throw error;
       });
-      // Without --ssh nothing more is asked, because this machine may be going down.
+      // Saving the SSH logins calls the API, so do it only if --ssh gave any: the machine that runs this command may be
+      // rebooting by now.
       if (flags.ssh?.length) await rememberLogins(flags, api, context);
       context.out.write(`Nodes rebooted and back: ${rebooted}\n`);
     });

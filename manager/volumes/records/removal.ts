@@ -21,7 +21,10 @@ import { neededBy } from "./needs.ts";
 
 export type ListedVolume = NodeVolume & { readonly volume: VolumeName };
 
-/** The original volume of a copy; an incoming or replaced copy has a different name. */
+/**
+ * The volume's name without the suffix of a temporary volume that receives new data (`.skep-incoming`) or keeps earlier
+ * data (`.skep-replaced-TIME`).
+ */
 export function originalOf({ runtime, name }: VolumeName): VolumeName {
   return { runtime, name: originalName(name) };
 }
@@ -39,7 +42,10 @@ function isIntact(view: StoreView, copy: VolumeCopy): boolean {
   );
 }
 
-/** Whether an outdated copy may be the last of its data: a newer one is deleted, empty or unreachable, or its record may be wrong. */
+/**
+ * Whether an outdated copy may be the last one with the data: a newer copy is deleted, empty or unreachable, or this
+ * copy's record has not been compared with the disk since a restore, a disk rollback or a restart of all managers.
+ */
 function mayBeLastCopy(view: StoreView, copy: VolumeCopy): boolean {
   if (!isOutdated(copy) || !holdsData(copy)) return false;
   if (awaitsComparison(copy)) return true;
@@ -61,7 +67,8 @@ function mayBeNeeded(
   { volume, record, isEmpty, isRemote }: ListedVolume,
 ): boolean {
   if (record) return mayBeLastCopy(view, record);
-  // Without a record, as while some manager cannot store them, any named local volume with files may be the current copy.
+  // The store has no `VolumeCopy` record that says whether this volume is outdated, so any named local volume with
+  // files may be the current copy.
   return !isAnonymousName(volume.name) && !isEmpty && !isRemote;
 }
 

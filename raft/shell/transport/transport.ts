@@ -11,9 +11,15 @@ export interface TransportEvents {
   /** The connection to `id` broke: recent messages may be lost. Reported once per break. */
   onUnreachable(id: number): void;
   onReachable(id: number): void;
-  /** A member said hello; its addresses may have changed. `seen` is its mark of this node, and the last start that it knows. */
+  /**
+   * A member has sent its handshake; its addresses may have changed. `seen` is the term, commit index and boot count
+   * that it remembers of this node. If this node's own are lower, its disk was rolled back.
+   */
   onHello(peer: MemberRecord, seen: Mark & { readonly boot: number }): void;
-  /** Returns the mark for a hello to member `id`. */
+  /**
+   * Returns the term and commit index that this node remembers of member `id`. The handshake carries them, so that the
+   * member can detect a rollback of its disk.
+   */
   markOf(id: number): Mark;
   /** A connection of `id` was reset: its process has most likely ended. */
   onReset(id: number): void;
@@ -45,8 +51,8 @@ export interface SnapshotSource {
 }
 
 /**
- * Transfers messages between members: mutually authenticated, bound to one run of either side, with limited memory.
- * Messages may be lost or reordered, but never changed or forged.
+ * Transfers messages between members, with mutual authentication and bounded memory. Once a member's restart is known,
+ * messages from its earlier process are dropped. Messages may be lost or reordered, but never changed or forged.
  */
 export interface Transport {
   /** The bound address, `host:port`. */

@@ -26,7 +26,8 @@ const TCP_HEADERS = { ip: 40, ip6: 60 } as const;
 /** An interface's group is the VXLAN id of its overlay. */
 function sets({ addressType: address }: Family): Readonly<Record<string, string>> {
   return {
-    // Each overlay except ingress, paired with itself; and the overlay of each of their subnets.
+    // nftables cannot compare two fields, so the first two sets hold `id . id` for each overlay except ingress.
+    // `subnets` maps each subnet of those overlays to its VXLAN id.
     "same-overlay": "type devgroup . devgroup;",
     "own-overlay": "type mark . devgroup;",
     subnets: `type ${address} : mark; flags interval;`,
@@ -46,10 +47,13 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     ports: "type inet_proto . inet_service : verdict;",
     // The remote tasks and nodes.
     remote: `type devgroup . ${address};`,
-    // The node's tasks, each paired with itself; those that see the client's address at published ports.
+    // `address . address` for each task on this node. It matches hairpin connections, which a virtual IP has sent back
+    // to the calling task.
     "own-tasks": `type ${address} . ${address};`,
-    // Those that may open no connection on an overlay.
+    // Local tasks that join the reverse proxy's overlay only to serve sites. They may reply there, but not open
+    // connections.
     "only-answers": `type devgroup . ${address};`,
+    // Local tasks that see the client's address at published ports, because their connections get no SNAT.
     "sees-client": `type inet_proto . ${address};`,
   };
 }
@@ -66,7 +70,8 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
     "raw-prerouting": {
       hook: "filter hook prerouting priority -300",
       rules: [
-        // Untracked, a packet from the tunnel passes no rule that forwards, so other nodes can send only VXLAN.
+        // Skip conntrack for packets from the WireGuard interface. They then match no accept rule of the forward chain,
+        // so other nodes can send only VXLAN through the tunnel.
         `iifname "${TUNNEL}" notrack`,
         // Anybody on the LAN can send into a plain overlay, and such a packet could pass for one of an established connection.
         `iifgroup @plain-overlays ${ip} saddr @encrypted-subnets drop`,
@@ -98,14 +103,16 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         SKIP_MIDSTREAM,
         `iifgroup . ${ip} daddr vmap @services`,
         `${FROM_HOST} meta l4proto . th dport vmap @ports`,
-        // A process that is only on the ingress network finds the DNS server there.
+        // A task that is only on the ingress network sends its DNS queries to the uplink's address. Redirect them to
+        // the node's DNS server.
         ...only(
           IPV4,
           `${mayLeave} ip daddr ${FABRIC_END.ip} meta l4proto { 6, 17 } th dport 53 redirect`,
         ),
       ],
     },
-    // Replies must return through this node, so its address replaces the client's, unless they do so anyway.
+    // Connections to published ports get SNAT to this node's ingress address, so that replies return through this node.
+    // Tasks in `sees-client` are exempt: they run here, so their replies pass this node anyway.
     "nat-postrouting": {
       hook: "nat hook postrouting priority 100",
       rules: [
@@ -166,7 +173,9 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         // Traffic between tasks goes through the node on purpose, and no sysctl turns redirects off as for IPv4.
         ...only(IPV6, "icmpv6 type nd-redirect drop"),
         `oifname != ${UPLINK} accept`,
-        // As in the forward chain: neither the connections that swarmd relays, nor ICMP errors, which quote a packet, may leave.
+        // Only marked connections and TCP or UDP from the uplink's own address may use the uplink. While an overlay's
+        // interface is missing, connections that swarmd relays to tasks and ICMP errors, which quote a packet, would
+        // otherwise take the default route and leave the node unencrypted.
         "ct mark != 0 accept",
         `${ip} saddr ${FABRIC_END[ip]} meta l4proto { 6, 17 } accept`,
         ...only(IPV6, `${NEIGHBOUR_DISCOVERY} accept`),
@@ -252,5 +261,8 @@ function addIngress(overlay: LocalOverlay, family: Family, elements: Elements): 
   return found;
 }
 
-/** The table in the fabric: it keeps overlays apart, and spreads connections over the serving tasks. */
+/**
+ * The nftables table in the network namespace of the node's overlays (the fabric). It isolates the overlays from each
+ * other, and load-balances connections over the serving tasks.
+ */
 export const FABRIC_TABLE: Table = { place: "the overlays' namespace", sets, chains, rulesOf };
