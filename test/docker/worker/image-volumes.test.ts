@@ -326,6 +326,20 @@ describe("volumes that only an image declares", function () {
       await assert.rejects(second.start(signal), /new volume at \/data\/db, which would hide/);
     });
 
+    it("do not refuse an init step whose image has always declared a volume inside a mount", async () => {
+      const mounts = [volumeAt("/data", { source: service })];
+      const container = make("ContainerSpec", { image: "db:inner", command: ["true"] });
+      const preStart = [make("ExtraContainer", { name: "step", perReplica: true, container })];
+      const withStep = (task: Task): Task => ({
+        ...task,
+        spec: { ...task.spec, preStart } as TaskSpec,
+      });
+      await rowsOf(withStep(taskOf(ADD_INNER_ROW, { mounts })));
+      const script = `${ADD_INNER_ROW}; sleep 1000`;
+      const update = taskOf(script, { image: "db:2", mounts }, { writtenMountTargets: ["/data"] });
+      await stopLast(await keepRunning(withStep(update)));
+    });
+
     it("refuse nothing while they are empty", async () => {
       await (await run(taskOf("true"))).wait(signal);
       assert.equal(await rowsOf(next("echo ran", { image: "db:moved" })), 1);

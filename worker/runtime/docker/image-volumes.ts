@@ -69,6 +69,7 @@ export class ImageVolumes {
   readonly #modules: Modules;
   /** Empty if the container has no such volumes. */
   readonly #replica: string;
+  readonly #isStep: boolean;
   #keeping: Keeping;
   /** Whether the container's anonymous volumes are the replica's latest data, and not yet noted as that. */
   #mayAdopt: boolean;
@@ -83,11 +84,12 @@ export class ImageVolumes {
     task: Task,
     view: Pick<ContainerView, "find">,
     modules: Modules,
-    { isStep, taskStatus: status = task.status }: ContainerRole,
+    { isStep = false, taskStatus: status = task.status }: ContainerRole,
   ) {
     this.#task = task;
     this.#view = view;
     this.#modules = modules;
+    this.#isStep = isStep;
     this.#replica = isStep ? "" : imageReplicaOf(task);
     this.#keeping = this.#replica === "" ? "anonymous" : keepingOf(task);
     const state = status?.state;
@@ -102,7 +104,9 @@ export class ImageVolumes {
   ): Promise<ContainerCreateOptions> {
     this.#mounted = this.#keeping === "anonymous" ? [] : undefined;
     const isAnonymous = this.#keeping === "anonymous";
-    const isUnchecked = isAnonymous && this.#task.writtenMountTargets.length === 0;
+    // The volumes of an init step's image are never recorded, so each update would take them for new ones.
+    const isUnchecked =
+      this.#isStep || (isAnonymous && this.#task.writtenMountTargets.length === 0);
     if (isUnchecked || this.#keeping === "adopted") return options;
     const inspect = () => this.#modules.docker.getImage(options.Image ?? "").inspect();
     // The creation of the container reports a missing image.
