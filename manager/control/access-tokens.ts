@@ -55,6 +55,11 @@ function isUsable(token: AccessToken, view: Transaction["view"], nowMs: number):
   return isValid(token, view, nowMs) && idleMs(token, nowMs) < SESSION_IDLE_MS;
 }
 
+/** A token that was made in the future is refused now, but is listed so that it can be revoked before it becomes valid. */
+function isListed(token: AccessToken, view: Transaction["view"], nowMs: number): boolean {
+  return isValid(token, view, nowMs) ? isUsable(token, view, nowMs) : !hasEnded(token, view, nowMs);
+}
+
 function addToken(
   tx: Transaction,
   request: CreateAccessTokenRequest,
@@ -183,7 +188,7 @@ export function accessTokenApi(modules: ControlModules) {
       const view = await readView(modules, consistency, call);
       const tokens = expiredViewers
         ? expiredViewersOf(view, clock.now())
-        : [...view.accessToken.all()].filter((one) => isUsable(one, view, clock.now()));
+        : [...view.accessToken.all()].filter((one) => isListed(one, view, clock.now()));
       return { tokens: tokens.map(redactAccessToken) };
     },
     removeAccessToken: async ({ ref }, call) => {

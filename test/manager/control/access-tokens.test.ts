@@ -60,6 +60,16 @@ describe("control: access tokens, teams and role bindings", () => {
     assert.equal((await holder("digest-1")).token?.id, child.id);
   });
 
+  it("lists a token that was made in the future, since it becomes valid later", async () => {
+    const { id } = await create();
+    now -= 1e9;
+    const { tokens } = await h.api.listAccessTokens(make("ListAccessTokensRequest"), h.call);
+    assert.deepEqual(
+      tokens.map((one) => one.id),
+      [id],
+    );
+  });
+
   it("ends a token with its parent, does not renew it, and prunes both", async () => {
     const child = await create({ parentId: (await create()).id }, { lifetimeMs: 9000 });
     now += 1000;
