@@ -8,6 +8,7 @@ import { replacesBackups } from "../../model/capability.ts";
 import { BackupFileWorkStep as Step, type Node, type StoredBackup } from "../../proto/generated.ts";
 import { withProgress, type Client } from "../node-work/client.ts";
 import type { End } from "../node-work/node-calls.ts";
+import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { onFiles, readFile } from "./catalog.ts";
 import { makeRoomInShare } from "./disk-share.ts";
@@ -39,14 +40,26 @@ function replacementOf({ damaged, source }: Repair): StoredBackup {
   return { ...facts, nodeId, isSealed, isIncremental, fullReason, sizeBytes: source.sizeBytes };
 }
 
+function mayReceive(repair: Repair, view: StoreView): boolean {
+  const file = replacementOf(repair);
+  const service = view.service.get(repair.serviceId);
+  return !isPlain(file) || readersOf(view, file, service).includes(view.node.resolve(file.nodeId));
+}
+
+/** Only its index entry records that an archive is encrypted. Without one, it must be if its node may not read it. */
+function withLostEncryption(repair: Repair, view: StoreView): Repair {
+  const { damaged } = repair;
+  if (damaged.isIncremental || damaged.sourceNodeId !== "" || mayReceive(repair, view))
+    return repair;
+  return { ...repair, damaged: { ...damaged, isSealed: true } };
+}
+
 /** Returns the node of the damaged file. Throws `failed-precondition` unless it may get the replacement. */
 function receiverOf(repair: Repair, { store: { view } }: DataModules): Node {
-  const file = replacementOf(repair);
-  const node = view.node.resolve(file.nodeId);
+  const node = view.node.resolve(repair.damaged.nodeId);
   if (node.description && !replacesBackups(node.description))
     throw failedPrecondition("its node has to be upgraded first");
-  if (isPlain(file) && !readersOf(view, file, view.service.get(repair.serviceId)).includes(node))
-    throw failedPrecondition("its node may no longer read it");
+  if (!mayReceive(repair, view)) throw failedPrecondition("its node may no longer read it");
   return node;
 }
 
@@ -138,10 +151,11 @@ async function replaceByArchive(
  * @throws SwarmError `invalid` if the source is damaged too
  */
 export async function repairFile(
-  repair: Repair,
+  asked: Repair,
   modules: DataModules,
   client: Client,
 ): Promise<void> {
+  const repair = withLostEncryption(asked, modules.store.view);
   const { damaged, source } = repair;
   receiverOf(repair, modules);
   if (damaged.isIncremental && source.isIncremental && source.nodeId !== OFFSITE)

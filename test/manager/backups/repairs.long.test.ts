@@ -157,23 +157,28 @@ describe("a damaged set", function () {
       assert.deepEqual(await world.archiveOf(set), sound);
     });
 
-  it("stays encrypted on a node that may not read it", async () => {
-    await open(["w2"]);
-    await world.store.update((tx) => {
-      tx.create("cluster", make("Cluster", { id: "swarm" }));
-      const { spec } = db();
-      const placement = make("Placement", { constraints: ["node.id==w1"] });
-      tx.update("service", { ...db(), spec: { ...spec!, task: { ...spec!.task!, placement } } });
+  for (const part of ["archive", "index entry"])
+    it(`stays encrypted on a node that may not read it, if its ${part} was damaged`, async () => {
+      await open(["w2"]);
+      await world.store.update((tx) => {
+        tx.create("cluster", make("Cluster", { id: "swarm" }));
+        const { spec } = db();
+        const placement = make("Placement", { constraints: ["node.id==w1"] });
+        tx.update("service", { ...db(), spec: { ...spec!, task: { ...spec!.task!, placement } } });
+      });
+      await world.backUp("db", "w1", "data", { keep: 2, stop: true });
+      const [set] = await world.sets("w2");
+      assert.ok(set?.isSealed);
+      if (part === "archive") await spoilAndRead(set);
+      else fs.truncateSync(world.path("w2", "backups/volume-index", `${set.id}.json`));
+      await world.sets("w2");
+      assert.ok(finding().startsWith(set.id), finding());
+      await repair();
+      assert.equal(finding(), "");
+      assert.ok((await world.sets("w2"))[0]?.isSealed);
+      assert.ok(!fs.readFileSync(archivePath(set)).includes("row 1"));
+      await world.mustRestore(set);
     });
-    await world.backUp("db", "w1", "data", { keep: 2, stop: true });
-    const [set] = await world.sets("w2");
-    assert.ok(set?.isSealed);
-    await spoilAndRead(set);
-    await repair();
-    assert.equal(finding(), "");
-    assert.ok(!fs.readFileSync(archivePath(set)).includes("row 1"));
-    await world.mustRestore(set);
-  });
 
   it("is repaired from its off-site copy", async () => {
     const offsite = new OffsiteTreeWorld();
