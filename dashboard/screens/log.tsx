@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { RETRY_MS } from "../../client/follow/follow.ts";
 import type { Line } from "../../client/logs/log-lines.ts";
+import { hasEnded } from "../../contract/views/lifecycle.ts";
 import { shortName } from "../../contract/views/stacks.ts";
 import type { Slot, Swarm } from "../../contract/views/swarm.ts";
 import { slotOf } from "../../contract/views/task-place.ts";
@@ -49,27 +50,33 @@ interface Log extends Partial<KeptLog> {
 
 /**
  * Follows a log until `signal` aborts, and asks again when it breaks off. Each later answer begins with as many lines of
- * each replica as the screen shows, so the lines on the screen have no gap.
+ * each replica as the screen shows, so the lines on the screen have no gap. The managers never end a log that is
+ * followed, so one that `isComplete` is followed only to wait for lines that are missing.
  */
 async function followLog(
-  source: LogSource,
+  { source, isComplete = false }: Part,
   show: (log: Log) => void,
   signal: AbortSignal,
 ): Promise<void> {
   let lines: readonly Line[] = [];
+  let follow = !isComplete;
   for (let tail = TAIL; !signal.aborted; tail = LINES_STEP) {
     const add = continuing(lines);
     const warnings = new Set<string>();
     let reason = "";
     try {
       const isOpen = (): void => show({ lines });
-      for await (const more of readLog(pageApi(signal), source, { tail, follow: true }, isOpen)) {
+      for await (const more of readLog(pageApi(signal), source, { tail, follow }, isOpen)) {
         for (const { text } of more.lines.filter(({ taskId }) => taskId === "")) warnings.add(text);
         lines = add(more.lines.filter(({ taskId }) => taskId !== ""));
         show({ lines, warnings: [...warnings].slice(-WARNINGS_MAX) });
       }
-      if (source.kind === "task" && warnings.size === 0)
-        return show({ lines, end: "The log has ended.", isEmpty: lines.length === 0 });
+      if (!follow) {
+        if (warnings.size === 0)
+          return show({ lines, end: "The log has ended.", isEmpty: lines.length === 0 });
+        follow = true;
+        continue;
+      }
     } catch (error) {
       reason = messageOf(error);
       if (isSwarmError(error, "not-found"))
@@ -82,7 +89,8 @@ async function followLog(
 }
 
 /** Follows the end of a log, or else reads once what the nodes keep. It starts again when `attempt` changes. */
-function useLog(source: LogSource, replicas: number, follows: boolean, attempt: number): Log {
+function useLog(part: Part, follows: boolean, attempt: number): Log {
+  const { source, replicas } = part;
   const [log, setLog] = useState<Log>({});
   useEffect(() => setLog({}), [source.id]);
   useEffect(() => {
@@ -93,7 +101,7 @@ function useLog(source: LogSource, replicas: number, follows: boolean, attempt: 
     };
     // The lines stay while older ones are read, so that the user keeps their place.
     setLog(({ lines }) => (follows ? {} : { lines }));
-    if (follows) void followLog(source, show, signal);
+    if (follows) void followLog(part, show, signal);
     else
       readKeptLog(pageApi(signal), source, replicas).then(show, (error: unknown) =>
         show({ end: messageOf(error) }),
@@ -108,6 +116,8 @@ interface Part {
   readonly source: LogSource;
   readonly text: string;
   readonly replicas: number;
+  /** Whether no more lines will come, because its task has ended. */
+  readonly isComplete?: boolean;
 }
 
 interface Props {
@@ -141,19 +151,15 @@ function LogCard(props: Props): JSX.Element {
   const [download, setDownload] = useState("");
   const [leaving] = useState(() => new AbortController());
   useEffect(() => () => leaving.abort(), [leaving]);
-  const { source, replicas } = chosen ?? whole;
+  const listed = parts.find((one) => one.source.id === chosen?.source.id);
+  const part = listed ?? chosen ?? whole;
+  const { source, replicas } = part;
   const { isLive } = usePage();
   // The line that stays in view: the search hit, or the oldest one before more were loaded.
   const [anchor, setAnchor] = useState<string>();
   const [hit, setHit] = useState<string>();
   const follows = search === "" && count === LINES_STEP && hit === undefined;
-  const {
-    lines = [],
-    warnings = [],
-    scope,
-    end,
-    isEmpty,
-  } = useLog(source, replicas, follows, attempt);
+  const { lines = [], warnings = [], scope, end, isEmpty } = useLog(part, follows, attempt);
   // A link can name a task that never started, or one that a crash loop has removed. The whole log then says more.
   useEffect(() => {
     if (isEmpty && source.id === props.first?.source.id) choose(undefined);
@@ -217,9 +223,7 @@ function LogCard(props: Props): JSX.Element {
         }
       >
         <option value="">{whole.text}</option>
-        {chosen && !parts.some((one) => one.source.id === source.id) && (
-          <option value={source.id}>{props.goneText}</option>
-        )}
+        {chosen && !listed && <option value={source.id}>{props.goneText}</option>}
         {parts.map(({ source: { id }, text }) => (
           <option key={id} value={id}>
             {text}
@@ -315,10 +319,11 @@ export function ServiceLog(props: {
       }
       partName="Replica"
       goneText="A removed task"
-      parts={tasks.map(({ ID, Status, place }) => ({
-        source: { kind: "task", id: ID },
-        text: `${place}: ${Status.State}, task ${ID.slice(0, 6)}`,
+      parts={tasks.map((task) => ({
+        source: { kind: "task", id: task.ID },
+        text: `${task.place}: ${task.Status.State}, task ${task.ID.slice(0, 6)}`,
         replicas: 1,
+        isComplete: hasEnded(task),
       }))}
       writerOf={({ taskId }) => byId.get(taskId)?.place ?? taskId.slice(0, 6)}
       originOf={originOf}

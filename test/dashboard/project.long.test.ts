@@ -247,5 +247,9 @@ describe("a project in the dashboard", function () {
     assert.notEqual(await page.locator("h1").innerText(), "All is well");
     await finding.getByRole("link", { name: "Open the log" }).click();
     await page.locator(".log:focus").getByText("worker a").first().waitFor();
+    await finding
+      .getByText(/\/nonexistent/)
+      .first()
+      .waitFor();
   });
 });
