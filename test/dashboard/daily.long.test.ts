@@ -397,7 +397,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     });
 
   it("removes the stack, after listing what will be removed", async () => {
-    await search("remove stack", "Remove stack shop");
+    await search("remove stack shop", "Remove stack shop");
     await dialog()
       .getByText(/This removes 2 services: shop_(api|db), shop_(db|api)\./)
       .waitFor();
