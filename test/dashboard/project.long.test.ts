@@ -148,10 +148,13 @@ describe("a project in the dashboard", function () {
     await health("stopped");
     assert.equal(await page.locator(".member .state.good").count(), 0);
 
+    // An action on services that the page has not read again would be refused.
+    await button("Stop").waitFor({ state: "detached" });
     await button("Start").click();
     await confirm("swarm start -p shop");
     const started = await running();
     assert.equal(started.length, 7);
+    await button("Start").waitFor({ state: "detached" });
     await button("Restart").click();
     await confirm("swarm restart -p shop");
     assert.equal(new Set([...started, ...(await running())]).size, 14);
