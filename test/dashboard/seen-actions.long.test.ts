@@ -269,9 +269,15 @@ describe("an action in the dashboard applies to what the person saw", function (
       manager.thaw();
     }
     await until("Bob can confirm", () => dialog(bob).locator("[type=submit]").isEnabled());
-    await manager.stop("SIGKILL");
-    await dialog(bob).locator("form").dispatchEvent("submit");
-    await dialog(bob).getByRole("alert").waitFor();
+    // A page that knows of the loss disables the action, so the manager dies with the action's first request.
+    const killed = Promise.withResolvers<unknown>();
+    await bob.route(/\/v1\/whoami\??$/, async (route) => {
+      killed.resolve(manager.stop("SIGKILL"));
+      await killed.promise;
+      await route.continue();
+    });
+    await refused(bob, /^Nothing was sent/);
+    await killed.promise;
     manager.start();
     await cluster.answering(manager);
     await cluster.running("shop_web", 1);
