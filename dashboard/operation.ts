@@ -13,13 +13,13 @@ const RESULTS = ["kept", "replaced", "recovered"];
 export async function followOperation(
   call: Call,
   { onStep, onWarning, signal }: ActionWork,
-  onBegun?: () => void,
+  onBegun: () => void,
 ): Promise<void> {
   for await (const text of linesOf(chunksOf(await fetchCall(call, signal)))) {
     const { Progress, Warning, Error: error, Done } = JSON.parse(text) as OperationLine;
     if (Done) return;
     if (error !== undefined) throw new SwarmError("aborted", error);
-    if (Progress) onBegun?.();
+    if (Progress) onBegun();
     if (Warning !== undefined) onWarning(Warning);
     if (Progress && RESULTS.includes(Progress.Step)) onWarning(stepText(Progress));
     else if (Progress) onStep(stepText(Progress) + sentText(Progress));

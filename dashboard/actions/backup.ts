@@ -13,14 +13,13 @@ import { swarmLine, type Action } from "./action.ts";
 export const RESTORE = "POST /skep/v1/volume-backups/restore";
 
 const STORED = { isStored: true } as const;
-const GOES_ON =
-  "It goes on if you close this page, as long as your session lasts. Its result appears under Backups.";
+const RESULT = "Its result appears under Backups.";
 
 const BACKUP = {
   label: "Back up now",
   affects: [
     "This makes the same kind of backup as a schedule. If that stops or pauses a service, so does this.",
-    GOES_ON,
+    RESULT,
   ],
 } as const;
 
@@ -61,7 +60,7 @@ function restore(name: string, body: RestoreDataRequest, warnings: readonly stri
     affects: [
       ...warnings,
       "What was written since is kept only in volume NAME.skep-replaced-TIME, until you remove that.",
-      GOES_ON,
+      RESULT,
     ],
     async forecast(api) {
       plan ??= await send(api, "POST /skep/v1/volume-backups/plan-restore", { body });

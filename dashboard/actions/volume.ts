@@ -36,7 +36,7 @@ function move(
       ...(sharing.length > 0
         ? [`Those that share the volume are stopped and moved too: ${namesText(sharing)}.`]
         : []),
-      "It goes on if you close this page, as long as your session lasts. Only this dialog says if it fails.",
+      "Only this dialog says if it fails.",
     ],
     command: (values) =>
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),

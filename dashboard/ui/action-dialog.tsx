@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { send } from "../../client/api.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import type { Action, ActionWork } from "../actions/action.ts";
@@ -20,8 +20,10 @@ interface Run {
   readonly phase: "asking" | "running" | "done";
   /** The managers finish it without the page. */
   readonly isStored?: boolean;
-  /** An operation has begun, which the page's server follows to its end, and whose result the managers keep. */
+  /** An operation has begun, which the page's server follows to its end. */
   readonly hasBegun?: boolean;
+  /** The managers keep the result of that operation. */
+  readonly isResultKept?: boolean | undefined;
   readonly step?: string;
   readonly notes?: readonly string[];
   readonly next?: string;
@@ -48,6 +50,13 @@ function failureText(error: unknown, isStored: boolean): string {
     ? "The managers have the request, and finish it."
     : "It is not known whether this was done.";
   return `${outcome} ${messageOf(error)}`;
+}
+
+/** Whether the page may be closed. Only an answer of the server proves that it has the request. */
+function leavingText({ isStored, hasBegun, step }: Run): string {
+  if (isStored) return "The managers finish this, even if you close this page.";
+  if (hasBegun) return "It goes on if you close this page, as long as your session lasts.";
+  return `${step ? "" : "Sending the request. "}Keep this page open.`;
 }
 
 /** What the action affects, with the manager's forecast once that has come. */
@@ -96,7 +105,13 @@ export function ActionDialog(props: {
   useEffect(() => () => closing.abort(), [closing]);
   const { affects, isComplete } = useAffects(action, values);
   const isRunning = run.phase === "running";
-  const goesOn = run.isStored || run.hasBegun;
+  const goesOn = run.isStored || run.isResultKept;
+  const needsPage = isRunning && !run.isStored && !run.hasBegun;
+  useLayoutEffect(() => {
+    const ask = (event: Event): void => event.preventDefault();
+    if (needsPage) addEventListener("beforeunload", ask);
+    return () => removeEventListener("beforeunload", ask);
+  }, [needsPage]);
   const canClose = !isRunning || goesOn || action.isCancellable;
   // A question belongs to the screen on which it was asked.
   const [screen] = useState(location.hash);
@@ -114,7 +129,9 @@ export function ActionDialog(props: {
     const work: ActionWork = {
       api: changeApi(signal),
       operate: (call, options) =>
-        followOperation(call, work, options?.isStored ? () => note({ hasBegun: true }) : undefined),
+        followOperation(call, work, () =>
+          note({ hasBegun: true, isResultKept: options?.isStored }),
+        ),
       ownLabel,
       clock: browserClock,
       // A single user's retries need no jitter.
@@ -181,9 +198,7 @@ export function ActionDialog(props: {
           {[run.step, ...(run.notes ?? [])].filter(Boolean).map((text) => (
             <p key={text}>{text}</p>
           ))}
-          {isRunning && run.isStored && (
-            <p>The managers finish this, even if you close this page.</p>
-          )}
+          {isRunning && <p>{leavingText(run)}</p>}
         </div>
         {run.next !== undefined && <Command text={run.next} />}
         {(wrong || run.error) && (

@@ -106,7 +106,17 @@ describe("the backups of a volume in the dashboard", function () {
       await dialog.getByRole("alert").getByText("Type db.1 to confirm.").waitFor();
       assert.equal(fs.readFileSync(rows("data"), "utf8"), "later");
 
+      const arrival = Promise.withResolvers<void>();
+      await page.route("**/volume-backups/restore*", (route) =>
+        arrival.promise.then(() => route.continue()),
+      );
       await confirm("db.1");
+      await dialog.getByText("Sending the request.").waitFor();
+      assert.doesNotMatch(await dialog.innerText(), /if you close this page/);
+      const asked = page.waitForEvent("dialog");
+      await page.close({ runBeforeUnload: true });
+      await (await asked).dismiss();
+      arrival.resolve();
       // Close is offered while the restore still runs.
       await dialog.locator("[type=submit]").waitFor({ state: "detached" });
       const [kept = ""] = /data\.skep-replaced-\d\w+/.exec(await dialog.innerText()) ?? [];
