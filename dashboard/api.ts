@@ -16,6 +16,9 @@ export { chunksOf, ENDED };
 /** A short answer gives its connection back even if nobody reads it. */
 const BUFFERED_CHUNKS = 16;
 
+/** What `followSwarm` reads after a change. */
+const LISTS = ["/nodes", "/services", "/tasks"];
+
 /** Sends a request to swarmd. Throws on an error response, and as soon as the server's heartbeat is missing. */
 export async function fetchCall(
   call: Call,
@@ -69,7 +72,8 @@ export function read<K extends RouteKey>(
 
 async function readLocal<T>(asked: Call, signal: AbortSignal): Promise<T> {
   const call = { ...asked, query: { consistency: "local", ...asked.query } };
-  return JSON.parse(jsonWithoutBidi(await (await fetchCall(call, signal, "read")).text())) as T;
+  const response = await fetchCall(call, signal, LISTS.includes(call.path) ? "list" : "read");
+  return JSON.parse(jsonWithoutBidi(await response.text())) as T;
 }
 
 export function pageApi(signal: AbortSignal): FollowModules["api"] {

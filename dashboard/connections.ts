@@ -1,12 +1,13 @@
 /**
  * A browser opens six connections to a server for all its tabs, and queues further requests without telling the page.
  * The tabs therefore count their requests with Web Locks, and reading never takes the last two connections.
+ * One more is kept for the lists of the swarm, which must not wait behind reads that ask the leader or every node.
  */
 import { unavailable } from "../lib/errors.ts";
 import { anySignal } from "./any-signal.ts";
 import { browserClock } from "./browser-clock.ts";
 
-const CONNECTIONS = { read: 4, action: 6 } as const;
+const CONNECTIONS = { read: 3, list: 4, action: 6 } as const;
 
 /** Allows for the parallel requests of one action. */
 const ACTION_WAIT_MS = 2_000;

@@ -47,9 +47,9 @@ function App(): JSX.Element {
   };
   return (
     <PageContext.Provider value={page}>
-      <Header info={info} onSearch={() => setSearching(true)} />
+      <Header info={info} isBehind={known.isBehind} onSearch={() => setSearching(true)} />
       <Menu screen={route.screen} />
-      <main class={isLive ? "" : "outdated"}>
+      <main class={isLive && !known.isBehind ? "" : "outdated"}>
         {!isLive && <Outdated known={known} servedBy={info?.Swarm.NodeID} />}
         <Screen known={known} route={route} />
         <p class="notice" role="status">

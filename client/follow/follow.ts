@@ -15,6 +15,12 @@ const EVENT_TYPES = ["config", "network", "node", "secret", "service"];
 /** The tasks of a large swarm have too many events. They are polled at this interval instead. */
 const LARGE_SWARM_MS = 5_000;
 
+/** The longest pause before a change is read, however slow the last refresh was. Findings cost more, and may wait longer. */
+const LISTS_GAP_MAX_MS = 2_000;
+
+/** The lists count as behind when a known change has not been read for this long. */
+export const BEHIND_MS = 5_000;
+
 export const RETRY_MS = 2_000;
 
 /** Poll interval for users who may read the lists but not the events. */
@@ -35,6 +41,8 @@ export interface Followed {
   readonly health?: Health | undefined;
   /** Why the rest may be outdated: the last refresh failed, or the manager has no leader. */
   readonly error?: string | undefined;
+  /** Whether a known change has not been read for {@link BEHIND_MS}. */
+  readonly isBehind?: boolean;
   /** Incremented by every non-task event: a change by a user, or by a controller on a user's behalf. */
   readonly changes: number;
 }
@@ -64,7 +72,20 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     const error = known.error ?? leaderlessText(known.swarm?.nodes, known.findings);
     if (!signal.aborted) show({ ...known, error });
   };
-  const pace = (read: () => Promise<number | undefined>): Pacer => {
+  /** When the oldest change was noted that `known` lacks, and the oldest that the running refresh may lack too. */
+  let unreadSince: number | undefined;
+  let unaskedSince: number | undefined;
+  let cancelBehind = (): void => {};
+  /** Returns whether the lists are behind already. */
+  const watchBehind = (since: number | undefined): boolean => {
+    unreadSince = since;
+    cancelBehind();
+    if (since === undefined || !known.swarm || signal.aborted) return false;
+    const leftMs = since + BEHIND_MS - clock.monotonic();
+    if (leftMs > 0) cancelBehind = clock.after(leftMs, () => update({ isBehind: true }));
+    return leftMs <= 0;
+  };
+  const pace = (read: () => Promise<number | undefined>, gapMaxMs?: number): Pacer => {
     const pacer: Pacer = new Pacer(
       () =>
         read().catch((error: unknown) => {
@@ -73,14 +94,18 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
           return RETRY_MS;
         }),
       modules,
+      gapMaxMs,
     );
     return pacer;
   };
   const lists = pace(async () => {
     const counted = changes;
-    update({ swarm: await mirror.refresh(), changes: counted, error: undefined });
+    unaskedSince = undefined;
+    const swarm = await mirror.refresh();
+    known = { ...known, swarm };
+    update({ changes: counted, error: undefined, isBehind: watchBehind(unaskedSince) });
     return isPartial() ? LARGE_SWARM_MS : undefined;
-  });
+  }, LISTS_GAP_MAX_MS);
   const health = pace(async () => {
     const answer = await readHealth(api, false, true).catch((error: unknown) => {
       known = { ...known, health: undefined };
@@ -93,6 +118,8 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     return findings.some(({ Level }) => Level !== "note") ? UNWELL_MS : WELL_MS;
   });
   const changed = (): void => {
+    unaskedSince ??= clock.monotonic();
+    if (unreadSince === undefined) watchBehind(unaskedSince);
     lists.request();
     health.request();
   };
@@ -136,6 +163,7 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     stop = clock.after(pauseMs, () => void listen());
   };
   signal.addEventListener("abort", () => stop(), { once: true });
+  signal.addEventListener("abort", () => cancelBehind(), { once: true });
   void listen();
   managers.request();
   return () => {

@@ -15,9 +15,13 @@ export interface Reading {
 }
 
 /** The delay before the next refresh, after an event at `now`. */
-export function waitMs(now: number, last: Reading | undefined): number {
+export function waitMs(
+  now: number,
+  last: Reading | undefined,
+  gapMaxMs: number = GAP_MAX_MS,
+): number {
   if (!last) return 0;
-  const gap = Math.min(GAP_MAX_MS, Math.max(GAP_MIN_MS, last.tookMs / SHARE));
+  const gap = Math.min(gapMaxMs, Math.max(GAP_MIN_MS, last.tookMs / SHARE));
   return Math.max(BURST_MS, last.endedAt + gap - now);
 }
 
@@ -34,13 +38,19 @@ export class Pacer {
   /** Resolves to the delay until the next periodic refresh. Never rejects. */
   readonly #read: () => Promise<number | undefined>;
   readonly #modules: PaceModules;
+  readonly #gapMaxMs: number;
   #last: Reading | undefined;
   #isDue = false;
   #isBusy = false;
   #hasFailed = false;
   #cancel: () => void = () => {};
 
-  constructor(read: () => Promise<number | undefined>, modules: PaceModules) {
+  constructor(
+    read: () => Promise<number | undefined>,
+    modules: PaceModules,
+    gapMaxMs: number = GAP_MAX_MS,
+  ) {
+    this.#gapMaxMs = gapMaxMs;
     this.#read = read;
     this.#modules = modules;
     modules.signal.addEventListener("abort", () => this.#cancel(), { once: true });
@@ -57,7 +67,10 @@ export class Pacer {
     if (this.#isBusy || signal.aborted) return;
     this.#isBusy = true;
     this.#cancel();
-    this.#cancel = clock.after(waitMs(clock.monotonic(), this.#last), () => void this.#run());
+    this.#cancel = clock.after(
+      waitMs(clock.monotonic(), this.#last, this.#gapMaxMs),
+      () => void this.#run(),
+    );
   }
 
   async #run(): Promise<void> {

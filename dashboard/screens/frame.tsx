@@ -14,9 +14,10 @@ import { Account } from "./account.tsx";
 /** Names the swarm and the user, and opens the search. */
 export function Header(props: {
   readonly info: Info | undefined;
+  readonly isBehind: boolean | undefined;
   readonly onSearch: () => void;
 }): JSX.Element {
-  const { info, onSearch } = props;
+  const { info, isBehind, onSearch } = props;
   const { caller, isLive } = usePage();
   // Every swarm is called "default", so it is named after its DNS name, or else after the manager.
   const isNamed = !/^(localhost|[\d.]+|\[.*)$/.test(location.hostname);
@@ -34,7 +35,11 @@ export function Header(props: {
       <button type="button" class="search" onClick={onSearch}>
         Search <span class="minor">objects and actions</span> <kbd>/</kbd>
       </button>
-      <StateLabel tone={isLive ? "good" : "bad"} text={isLive ? "live" : "not live"} />
+      {isLive && isBehind ? (
+        <StateLabel tone="warn" text="behind" />
+      ) : (
+        <StateLabel tone={isLive ? "good" : "bad"} text={isLive ? "live" : "not live"} />
+      )}
       <Account caller={caller} />
     </header>
   );

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { followSwarm } from "../../client/follow/follow.ts";
+import { setImmediate } from "node:timers/promises";
+import { BEHIND_MS, followSwarm, type Followed } from "../../client/follow/follow.ts";
 import { BURST_MS, waitMs } from "../../client/follow/pacer.ts";
 import { fullestNode } from "../../client/views/room.ts";
 import { steering } from "../../contract/views/rollout.ts";
@@ -50,6 +51,36 @@ describe("refresh pacing", () => {
     assert.equal(waitMs(100, { endedAt: 0, tookMs: 1 }), 900);
     assert.equal(waitMs(60_000, { endedAt: 0, tookMs: 1 }), BURST_MS);
     assert.equal(waitMs(0, { endedAt: 0, tookMs: 500 }), 5_000);
+  });
+
+  it("says when a change is unread, and reads the next one soon after a slow refresh", async () => {
+    const [clock, life, events] = [new SimClock(), new AbortController(), new PassThrough()];
+    let delayMs = 0;
+    let reads = 0;
+    const request = async <T>({ path }: { readonly path: string }): Promise<T> => {
+      if (path === "/services") {
+        reads++;
+        await new Promise<void>((resolve) => clock.after(delayMs, resolve));
+      }
+      return (path.endsWith("/health") ? { Findings: [] } : []) as T;
+    };
+    let known: Followed | undefined;
+    const api = { request, stream: async () => events };
+    followSwarm({ api, clock, signal: life.signal }, (next) => (known = next));
+    const changeAndWait = async (ms: number): Promise<unknown[]> => {
+      events.write(`${JSON.stringify({ Type: "service", Actor: { ID: "web" } })}\n`);
+      await setImmediate();
+      await clock.advance(ms);
+      return [reads, known?.isBehind];
+    };
+    await clock.advance(3_000);
+    delayMs = 8_000;
+    assert.deepEqual(await changeAndWait(BEHIND_MS - 1), [2, false]);
+    await clock.advance(1);
+    assert.equal(known?.isBehind, true);
+    delayMs = 0;
+    assert.deepEqual(await changeAndWait(6_000), [3, false]);
+    life.abort();
   });
 
   it("tries again soon after a refresh that took long to fail", async () => {

@@ -111,11 +111,30 @@ describe("what the dashboard shows is current, or visibly not", function () {
       const held = await page.evaluate<number>(
         "navigator.locks.query().then(({ held }) => held.length)",
       );
-      return held === 4 || undefined;
+      return held === 3 || undefined;
     });
     await button(page, "Apply").click();
     await page.getByRole("dialog").waitFor({ state: "hidden" });
     assert.equal(await replicas(), "2");
+  });
+
+  it("shows a change although slow reads take their connections, or says that it is behind", async () => {
+    const page = await open(ada, "services");
+    await isLive(page);
+    for (let count = 0; count < 4; count++) {
+      const tab = await ada.newPage();
+      await tab.route("**/v1/managers*", () => {});
+      await tab.goto(`${address}#/managers`);
+      await tab.locator("h1").waitFor();
+    }
+    const answer = Promise.withResolvers<void>();
+    await page.route("**/api/services?*", (route) => answer.promise.then(() => route.continue()));
+    await cluster.create("late", { script: "exec sleep 600" });
+    await page.getByText("behind", { exact: true }).waitFor();
+    answer.resolve();
+    await page.getByRole("link", { name: "late", exact: true }).first().waitFor();
+    await isLive(page);
+    await swarm("service rm late");
   });
 
   it("turns grey while its manager is frozen, and does not run an action afterwards", async () => {
