@@ -3207,6 +3207,11 @@ export const descriptor = JSON.parse(`{
         "value": {
          "type": "string",
          "id": 3
+        },
+        "seen": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1800
         }
        },
        "nested": {

@@ -1835,6 +1835,8 @@ export interface SetLabelRequest {
   readonly key: string;
   /** Empty = remove the label. */
   readonly value: string;
+  /** The values that the caller has seen, with "" for no label. Empty = no condition. */
+  readonly seen: readonly string[];
 }
 
 export interface SetLabelRequestTarget {

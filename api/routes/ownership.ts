@@ -33,7 +33,10 @@ async function mustHaveNoRuns(
 
 /** Admins give objects to teams, and share them. */
 export const ownershipRoutes = {
-  "POST /skep/v1/ownership": async (request, { body: { Kind: kind, Name: ref, Team: value } }) => {
+  "POST /skep/v1/ownership": async (
+    request,
+    { body: { Kind: kind, Name: ref, Team: value, Seen: seen } },
+  ) => {
     await checkTeam(request, value);
     const found: Readonly<Record<string, readonly { readonly id: string }[]>> =
       kind === "stack"
@@ -47,13 +50,13 @@ export const ownershipRoutes = {
     );
     if (objects.length === 0) throw noSuchObject(kind, ref);
     if (kind === "stack" || kind === "service") await mustHaveNoRuns(request, kind, ref);
-    await request.control().setLabel({ objects, key: TEAM_LABEL, value }, request.call);
+    await request.control().setLabel({ objects, key: TEAM_LABEL, value, seen }, request.call);
     return empty();
   },
 
   "POST /skep/v1/sharing": async (request, { body: { Kind: kind, Name: ref, Shared } }) => {
     const wanted = { objects: [{ kind, ref }], key: SHARED_LABEL, value: Shared ? "true" : "" };
-    await request.control().setLabel(wanted, request.call);
+    await request.control().setLabel({ ...wanted, seen: [] }, request.call);
     return empty();
   },
 } satisfies Handlers;

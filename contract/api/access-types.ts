@@ -8,6 +8,8 @@ export interface OwnerRequest {
   readonly Name: string;
   /** Without it, the object belongs to no team. */
   readonly Team?: string;
+  /** The teams that were shown as its owners, with "" for no team. The request is refused if it has another. For a stack, its services count. */
+  readonly Seen?: readonly string[];
 }
 
 export interface SharingRequest {

@@ -128,7 +128,7 @@ export function assignStack(
   services: readonly Service[],
   teams: readonly Team[],
 ): Action {
-  const owners = new Set(services.flatMap(({ Spec }) => Spec.Labels?.[TEAM_LABEL] ?? []));
+  const owners = new Set(services.map(({ Spec }) => Spec.Labels?.[TEAM_LABEL] ?? ""));
   return {
     label: "Give to a team",
     title: `Give stack ${name} to a team`,
@@ -136,8 +136,10 @@ export function assignStack(
     fields: [teamField(teams, "no team")],
     affects: [
       "The team gets its services, networks, secrets and configs. Its operators can change them, and read their data.",
-      ...[...owners].map(
-        (owner) => `It belongs to team ${owner}, which loses it, with any open terminals and logs.`,
+      ...[...owners].map((owner) =>
+        owner
+          ? `It belongs to team ${owner}, which loses it, with any open terminals and logs.`
+          : "It belongs to no team.",
       ),
       ...(teams.length === 0 ? ["There is no team yet. Create one on the Teams screen."] : []),
     ],
@@ -156,7 +158,8 @@ export function assignStack(
       const team = values("team");
       if (!team) throw invalid("Choose a team.");
       const Team = team === WHOLE_SWARM ? undefined : team;
-      await send(api, "POST /skep/v1/ownership", { body: { Kind: "stack", Name: name, Team } });
+      const body = { Kind: "stack", Name: name, Team, Seen: [...owners] } as const;
+      await send(api, "POST /skep/v1/ownership", { body });
     },
   };
 }

@@ -1,16 +1,31 @@
-import { invalid } from "../../lib/errors.ts";
-import { labelOf, withLabel } from "../../model/owner.ts";
-import type { ControlApi, SetLabelRequest } from "../../proto/generated.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
+import { labelOf, nameOf, withLabel } from "../../model/owner.ts";
+import type {
+  ControlApi,
+  Config,
+  Network,
+  Secret,
+  Service,
+  SetLabelRequest,
+} from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
 import { withRevisionLabel } from "./revisions.ts";
 import { giveVolumes, withTeam } from "./data-access.ts";
 import { TEAM_LABEL, PREDEFINED_LABEL } from "../../contract/api/labels.ts";
 
-function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): void {
+function setLabel(tx: Transaction, { objects, key, value, seen }: SetLabelRequest): void {
   const services = objects.flatMap(({ kind, ref }) =>
     kind === "service" ? tx.view.service.resolve(ref) : [],
   );
+  const mustBeSeen = (kind: string, object: Service | Network | Secret | Config): void => {
+    const team = labelOf(object.spec, key);
+    if (seen.length > 0 && !seen.includes(team))
+      throw failedPrecondition(
+        `nothing was done, because ${kind} ${nameOf(object)} was given to ${team ? `team ${team}` : "no team"} since you looked at it. Look at it again first`,
+      );
+  };
+  for (const service of services) mustBeSeen("service", service);
   if (key === TEAM_LABEL) giveVolumes(tx, services, value);
   for (const { kind, ref } of objects) {
     if (kind === "service") {
@@ -30,6 +45,7 @@ function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): vo
     if (kind !== "network" && kind !== "secret" && kind !== "config")
       throw invalid(`a team cannot own a ${kind}`);
     const object = tx.view[kind].resolve(ref);
+    if (services.length === 0) mustBeSeen(kind, object);
     const { spec } = object;
     if (!spec || ("ingress" in spec && (spec.ingress || labelOf(spec, PREDEFINED_LABEL))))
       throw invalid(

@@ -3,6 +3,7 @@ import { send, type Call, type Requests } from "../../client/api.ts";
 import type { Swarm } from "../../contract/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import {
+  assignStack,
   bindingActions,
   createToken,
   grantRole,
@@ -76,6 +77,22 @@ describe("the dashboard's actions for teams", () => {
       (await team()).Quota.map(({ Limit }) => Limit),
       [undefined, 1234567891, 0, undefined, undefined],
     );
+  });
+
+  it("give a stack away only from the owner that was shown", async () => {
+    const Labels = { "com.docker.stack.namespace": "shop" };
+    const TaskTemplate = { ContainerSpec: { Image: "nginx" } };
+    await send(rig.admin, "POST /services/create", {
+      body: { Name: "shop_web", Labels, TaskTemplate },
+    });
+    const open = async () => assignStack("shop", await send(rig.admin, "GET /services"), []);
+    const stale = await open();
+    assert.ok(stale.affects?.includes("It belongs to no team."));
+    await run(await open(), { team: "red" });
+    await assert.rejects(run(stale, { team: "blue" }), /was given to team red since/);
+    const current = await open();
+    assert.match(current.affects!.join(), /belongs to team red/);
+    await run(current, { team: "blue" });
   });
 
   it("give a new secret the user's label", async () => {
