@@ -11348,6 +11348,10 @@ export const descriptor = JSON.parse(`{
         "force": {
          "type": "bool",
          "id": 650
+        },
+        "from": {
+         "type": "string",
+         "id": 1800
         }
        }
       },

@@ -4975,6 +4975,8 @@ export interface MoveWork {
   readonly leaveData: boolean;
   /** Whether replicas stop even if their services fall below `min_available`. */
   readonly force: boolean;
+  /** The node on which the caller has seen the replica. Empty = no condition. */
+  readonly from: string;
 }
 
 /** Asks what a move of one replica, or of all data on a node, would copy and leave. Nothing is changed. */

@@ -104,6 +104,7 @@ export const dataRoutes = {
       service: ref,
       slot: body.Slot,
       node: body.Node,
+      from: body.From,
       overwrite: body.Overwrite,
       leaveData: body.LeaveData,
       force: body.Force,

@@ -62,6 +62,8 @@ export interface MoveRequest extends ForceStop {
   /** Not needed for a service's only replica. */
   readonly Slot?: Count;
   readonly Node?: string;
+  /** The node on which the replica was shown. The request is refused if it is on another. */
+  readonly From?: string;
   /** Replaces other data of the same name on the target. */
   readonly Overwrite?: boolean;
   /** Continues although some data stays behind. */

@@ -13,6 +13,7 @@ import { backUpNow } from "./backup.ts";
 
 function move(
   user: NodeVolume["Users"][number],
+  from: string,
   sharing: readonly string[],
   others: readonly string[],
   seen: string | undefined,
@@ -41,7 +42,12 @@ function move(
     command: (values) =>
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
     async run(values, work) {
-      const body = { Slot: user.Slot, Node: values("to"), Overwrite: values("overwrite") !== "" };
+      const body = {
+        Slot: user.Slot,
+        From: from,
+        Node: values("to"),
+        Overwrite: values("overwrite") !== "",
+      };
       await work.operate(
         callTo("POST /skep/v1/services/:id/move", { id: user.Service, query: { seen }, body }),
       );
@@ -131,7 +137,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
     run: (_, { api }) => removeVolume(api, ref, { prune: volume.Prune }),
   };
   return [
-    ...(user && isMovable ? [move(user, sharing, others, seen)] : []),
+    ...(user && isMovable ? [move(user, NodeID, sharing, others, seen)] : []),
     ...(IsLocal && saved ? [backUpNow(saved)] : []),
     ...(IsLocal ? [download({ ...ref, title }, node, running.length > 0, wantsStop)] : []),
     ...(isUnused(volume) ? [remove] : []),

@@ -129,7 +129,7 @@ export async function planRestore(
   const isListed = canListVolumes(modules);
   if (!isListed) warnings.add("Until all managers are upgraded, --undo cannot reverse a restore.");
   return {
-    id: planId(plan),
+    id: planId(plan, modules.store.view),
     madeAtMs,
     volumes,
     stopped: usersOfAll(volumes, modules).map(replicaName),
@@ -178,7 +178,7 @@ export function performRestore(
     const planner =
       work.planned === "" ? attempt : { ...client, signal: attempt.signal, report: () => {} };
     const plan = await planOf({ ...requestOf(work, own), which }, own, planner);
-    if (work.planned !== "" && work.planned !== planId(plan))
+    if (work.planned !== "" && work.planned !== planId(plan, own.store.view, operation.id))
       throw failedPrecondition(
         `the backups or the volumes of ${subject} have changed since the plan was shown. Nothing was changed. Run the command again`,
         { details: { reason: "changed-meanwhile", kind: "plan", name: subject } },

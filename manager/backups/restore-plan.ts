@@ -68,9 +68,20 @@ export function targetsOf(
   });
 }
 
-/** Two plans have the same ID if they give the same volumes the same data. */
-export function planId({ targets }: Plan): string {
-  const parts = targets.map(({ entry }) => [copyIdOf(entry), entry.backupId, entry.source].join());
+/**
+ * Two plans have the same ID if they give the same volumes the same data, and no restore has replaced one of those
+ * volumes in between.
+ * @param ownId the operation that carries out the plan, whose earlier attempts do not count
+ */
+export function planId({ targets }: Plan, view: StoreView, ownId?: string): string {
+  const lastRestores = new Map<string, string>();
+  for (const { id, restore } of restoresIn(view).toReversed())
+    for (const entry of restore?.volumes ?? [])
+      if (entry.isDone && id !== ownId) lastRestores.set(copyIdOf(entry), id);
+  const parts = targets.map(({ entry }) => {
+    const id = copyIdOf(entry);
+    return [id, entry.backupId, entry.source, lastRestores.get(id)].join();
+  });
   return sha256Hex(parts.toSorted().join("\n")).slice(0, PLAN_ID_LENGTH);
 }
 

@@ -94,11 +94,15 @@ function mustHaveRemote({ group, target }: MovePlan, there: NodeContents): void 
  */
 export async function planMove(
   modules: DataModules,
-  request: Omit<MoveWork, "leaveData" | "force">,
+  request: Omit<MoveWork, "leaveData" | "force" | "from"> & { readonly from?: string },
   signal: AbortSignal,
 ): Promise<MovePlan & { readonly contents: NodeContents }> {
   const { store } = modules;
   const { name, source, target } = findReplica(store.view, request);
+  if (request.from && store.view.node.resolve(request.from).id !== source.id)
+    throw failedPrecondition(
+      `nothing was done, because ${name} has moved to node ${hostnameOf(source)} since you looked at it. Look at it again first`,
+    );
   const contents = await contentsOf(modules, source, signal);
   const move = {
     group: groupNow(modules, contents, name),

@@ -179,6 +179,17 @@ describe("the restore of a stack", function () {
     assert.equal(rows(), all("saved"));
   });
 
+  it("refuses a plan from before another restore", async () => {
+    const { id: planned, madeAtMs: latestMs } = await plan();
+    await restore({ latestMs }, { planned });
+    write("since");
+    const refusal = errorWith({ reason: "changed-meanwhile" });
+    await assert.rejects(restore({ latestMs }, { planned }), refusal);
+    assert.equal(rows(), all("since"));
+    await restore({ latestMs }, { planned: (await plan()).id });
+    assert.equal(rows(), all("saved"));
+  });
+
   it("fails, and names the service without a set, after it has restored the others", async () => {
     await addService("mail", ["spool"]);
     await world.clock.advance(PLACEMENT_WAIT_MS);

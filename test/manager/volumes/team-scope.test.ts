@@ -57,6 +57,14 @@ describe("a member's operations on data", () => {
     assert.equal(world.copy("m1", "data").teamId, "red");
   });
 
+  it("moves a replica only from the node on which it was seen", async () => {
+    await assert.rejects(
+      planMove(as("red"), { ...move, from: "m1" }, signal),
+      /has moved to node w1/,
+    );
+    assert.equal((await planMove(as("red"), { ...move, from: "w1" }, signal)).source.id, "w1");
+  });
+
   it("neither touches nor names a foreign service that uses the team's volume", async () => {
     await world.addService("audit", ["data"]);
     await world.start("audit", "w1");
