@@ -56,7 +56,7 @@ export interface ProjectStatus {
   readonly Ports: readonly number[];
   /** Absent for a service outside projects, and for a project whose record has no release. */
   readonly Release?: StackRelease | undefined;
-  /** Such as `failed`, or `rolled-back, 3 serves`. Absent if that release serves. */
+  /** Such as `failed`, or `rolled-back, last good: 3`. Absent if that release serves. */
   readonly ReleaseNote?: string | undefined;
   readonly Backup: LastBackup;
   readonly Services: readonly ServiceHealth[];

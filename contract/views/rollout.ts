@@ -38,9 +38,9 @@ export function steering(service: Service): readonly Steering[] {
   return isInPause(service) ? ["continue", ...possible] : possible;
 }
 
-/** The state of the latest of `releases`: `done`, or `rolled-back, 3 serves`. Empty if there is none, or a manager of 0.6.0 reports none. */
+/** The state of the latest of `releases`: `done`, or `rolled-back, last good: 3`. Empty if there is none, or a manager of 0.6.0 reports none. */
 export function releaseStateText(releases: readonly StackRelease[]): string {
   const latest = releases.at(-1);
   const serving = releases.find((one) => one.IsServing && one !== latest);
-  return serving ? `${latest?.State}, ${serving.Number} serves` : (latest?.State ?? "");
+  return serving ? `${latest?.State}, last good: ${serving.Number}` : (latest?.State ?? "");
 }

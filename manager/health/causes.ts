@@ -2,6 +2,7 @@
  * Decides which finding is only a consequence of which other. If that is uncertain, no cause is named, so both are
  * shown.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   hasFailed,
   isWanted,
@@ -36,7 +37,6 @@ export const OUTAGES: readonly FindingCode[] = [
 const WITHIN_SERVICE: Readonly<Record<string, readonly FindingCode[]>> = {
   "tasks-missing": ["update-paused"],
   "task-not-ready": ["tasks-failing", "update-paused"],
-  "update-rolled-back": ["tasks-failing"],
   "site-unanswered": ["tasks-failing", "update-paused"],
   "site-redirect-late": ["tasks-failing", "update-paused"],
   "site-handover": OUTAGES,
@@ -165,6 +165,15 @@ export function causesAmong(
     return lacking?.Level === "note" ? undefined : lacking;
   }
 
+  /** Failing tasks explain a rollback only if they have the spec that was rolled back, and not the one that returned. */
+  function ofRollback(finding: Finding): Finding | undefined {
+    const failed = finding.Code === "update-rolled-back" && shownBy(finding);
+    const failing = found(finding.Subject.ID, ["tasks-failing"]);
+    return failed && failing && isDeepStrictEqual(failed.Spec, shownBy(failing)?.Spec)
+      ? failing
+      : undefined;
+  }
+
   /**
    * Groups findings about left-behind volumes by their advice. Replicas that share a volume leave it together, and one
    * command resolves them all.
@@ -191,6 +200,7 @@ export function causesAmong(
       ofNode(finding, service) ??
       ofDependency(finding, service) ??
       ofImage(finding) ??
+      ofRollback(finding) ??
       found(service.ID, WITHIN_SERVICE[Code] ?? [])
     );
   };

@@ -62,14 +62,14 @@ describe("the status of projects", () => {
     assert.doesNotMatch(alone!.Cause + alone!.Next, /new release|stack rollback/);
   });
 
-  it("says which release serves, if that is not the latest", () => {
+  it("says which release was the last good one, if that is not the latest", () => {
     const [first, second] = [record("shop", 1, 9 * HOUR, "ci"), record("shop", 2, HOUR, "ci")];
     const undone = { ...second.Releases[0]!, State: "rolled-back", IsServing: false } as const;
     const noteOf = (Releases: typeof first.Releases) =>
       statusOf(answersOf({ services: [member("shop_web")], stacks: [{ ...first, Releases }] }))
         .Projects[0]!.ReleaseNote;
     assert.equal(noteOf(first.Releases), undefined);
-    assert.equal(noteOf([...first.Releases, undone]), "rolled-back, 1 serves");
+    assert.equal(noteOf([...first.Releases, undone]), "rolled-back, last good: 1");
   });
 
   it("calls a stopped project stopped, although its rollback waits for the start", () => {

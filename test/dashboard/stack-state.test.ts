@@ -79,9 +79,9 @@ describe("the list of stacks", () => {
       return newsOf(answersOf({ stacks: [{ ...shop, Releases: [...shop.Releases, latest] }] }));
     };
     assert.deepEqual(newsOf(answersOf()), []);
-    assert.deepEqual(news("rolling-out"), ["Release 4 (rolling-out, 3 serves)"]);
+    assert.deepEqual(news("rolling-out"), ["Release 4 (rolling-out, last good: 3)"]);
     assert.deepEqual(news("rolled-back", "shop_web: exit (1)"), [
-      "Release 4 (rolled-back, 3 serves): shop_web: exit (1)",
+      "Release 4 (rolled-back, last good: 3): shop_web: exit (1)",
     ]);
   });
 

@@ -31,6 +31,27 @@ const withM2 = (Status: Node["Status"]): readonly Node[] =>
 const DB = { volumes: ["data"], ...savedAgo(6 * HOUR) };
 
 describe("one finding for one cause", () => {
+  it("blames a rollback only on failures of the spec that was rolled back", () => {
+    const failures = (Image: string) =>
+      crashes("shop_web").map((one) => ({ ...one, Spec: { ContainerSpec: { Image } } }));
+    const codesWith = (tasks: NonNullable<Facts["tasks"]>): readonly string[] => {
+      const Spec = { ContainerSpec: { Image: "new" } };
+      const failed = task("failed", 5 * MINUTE, { ServiceID: "shop_web", Spec }, "exit (2)");
+      const UpdateStatus = {
+        State: "rollback_completed",
+        Failure: "exit (2)",
+        FailedTaskID: failed.ID,
+        CompletedAt: at(1_000),
+      };
+      const services = [member("shop_web", [0, 1], { UpdateStatus })];
+      return folded({ services, tasks: [failed, ...tasks] }).filter((one) =>
+        /failing|rolled/.test(one),
+      );
+    };
+    assert.deepEqual(codesWith(failures("old")), ["tasks-failing", "update-rolled-back"]);
+    assert.deepEqual(codesWith(failures("new")), ["tasks-failing update-rolled-back"]);
+  });
+
   describe("with a node down", () => {
     const nodes = withM2({ State: "down" });
     const times = [{ ID: "m2", StateSince: at(HOUR), Certificate: {} }];

@@ -99,7 +99,7 @@ describe("the state of a stack's releases", function () {
     await rig.deploy(web(9), 1);
     assert.equal(await states(), "done*,rolled-back");
     assert.match((await releases())[1]!.Reason!, /^app_web: /);
-    assert.match(await rig.swarm("stack ls"), /2 \(rolled-back, 1 serves\)$/m);
+    assert.match(await rig.swarm("stack ls"), /2 \(rolled-back, last good: 1\)$/m);
     await rig.deploy(web(2));
     assert.equal(await states(), "done,rolled-back,done*");
   });
