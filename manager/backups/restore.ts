@@ -24,7 +24,7 @@ import { type Client, warn, withProgress } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { volumeWork } from "../node-work/node-calls.ts";
 import { type PlacedVolume, placeOf } from "../volumes/records/copy-draft.ts";
-import { noteRestored } from "../volumes/records/operation-records.ts";
+import { noteReplaced, noteRestored } from "../volumes/records/operation-records.ts";
 import { mustBeHoldable } from "../volumes/replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "../volumes/team-scope.ts";
 import { findCopy } from "./find-copy.ts";
@@ -72,12 +72,19 @@ export async function commitIncoming(
   mustBeUnused(modules, placed, "it has started meanwhile. Try again");
   const { view, version } = modules.store;
   const generation = generationAbove(view.volumeCopy.by("volume", volumeKey(volume)), version);
+  const teamId = view.volumeCopy.get(copyId(nodeId, volume))?.teamId;
   const step = fields.source ? Step.PUT_BACK : Step.COMMIT;
   const commit = { step, generation, ...fields, requireUnmounted: true };
   const { volumes } = await modules.nodes.onVolume(placed, commit, client.signal);
   const node = modules.nodes.nameOf(nodeId);
   for (const kept of volumes) client.report({ step: "replaced", subject: kept.volume?.name, node });
-  return volumes[0]?.volume?.name ?? "";
+  const replaced = volumes[0]?.volume;
+  if (replaced && teamId)
+    await modules.store.update(
+      (tx) => noteReplaced(tx, { nodeId, volume: replaced }, teamId, () => newId(modules.random)),
+      decidedBy("a restore of a volume", client.signal),
+    );
+  return replaced?.name ?? "";
 }
 
 /** Brings the records up to date after volumes have changed. If that fails, the node's next heartbeat does it. */

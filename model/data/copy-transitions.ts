@@ -104,6 +104,8 @@ export const TRANSITIONS = {
       ["none", "superseded", "incoming"],
       ["unclaimed", "left-behind"],
     ],
+    // A new volume keeps the replaced data.
+    [["none"], ["superseded"]],
     // Its record was gone, and the restored replica claims it again.
     [["unclaimed"], ["in-use"]],
     ["any", ["confirmed"]],

@@ -169,6 +169,18 @@ export function noteRestored(
   draft.write(tx);
 }
 
+/** Records the team of the data that a restore has set aside. The labels of that volume may name an earlier team, or none. */
+export function noteReplaced(
+  tx: Transaction,
+  placed: PlacedVolume,
+  teamId: string,
+  newId: () => string,
+): void {
+  const draft = new CopyDraft(tx.view);
+  draft.put({ ...superseded(draft.getOrMake(placed, newId)), isPresent: true, teamId });
+  draft.write(tx);
+}
+
 /** Gives the restored replica a claim on a restored volume that has none, because its record was gone. */
 export function noteRestoredFor(
   tx: Transaction,

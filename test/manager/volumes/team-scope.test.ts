@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import fs from "node:fs";
 import { backUpVolume } from "../../../manager/backups/back-up.ts";
 import { readCatalog } from "../../../manager/backups/catalog.ts";
+import { restoreVolume } from "../../../manager/backups/restore.ts";
 import { chooseVolume } from "../../../manager/volumes/choose.ts";
 import { shownVolumes } from "../../../manager/volumes/inventory.ts";
 import { planMove } from "../../../manager/volumes/moves/move-survey.ts";
@@ -63,6 +65,21 @@ describe("a member's operations on data", () => {
       /has moved to node w1/,
     );
     assert.equal((await planMove(as("red"), { ...move, from: "w1" }, signal)).source.id, "w1");
+  });
+
+  it("shows the data that a restore has replaced to the team that has got the volume", async () => {
+    await world.backUp("db", "w1", "data");
+    await world.store.update((tx) => {
+      const db = tx.view.service.resolve("db");
+      tx.update("service", { ...db, spec: withLabel(db.spec!, "skep.team", "blue") });
+      tx.update("volumeCopy", { ...world.copy("w1", "data"), teamId: "blue" });
+    });
+    const archive = fs.readFileSync(world.backupsOn("m1")[0]!);
+    await restoreVolume({ ...work, overwrite: true }, as("blue"), world.client(archive));
+    const namesFor = async (team: string) =>
+      (await shownVolumes(as(team), ALL, signal)).volumes.map((one) => one.volume?.name).toSorted();
+    assert.match((await namesFor("blue")).join(), /^data,data\.skep-replaced-\w+$/);
+    assert.deepEqual(await namesFor("red"), []);
   });
 
   it("neither touches nor names a foreign service that uses the team's volume", async () => {
