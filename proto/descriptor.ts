@@ -10788,6 +10788,10 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1310
         },
+        "isBusy": {
+         "type": "bool",
+         "id": 1800
+        },
         "hasStoppedContainer": {
          "type": "bool",
          "id": 271

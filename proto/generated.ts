@@ -4752,6 +4752,8 @@ export interface NodeVolume {
   readonly pruneClass: PruneClass;
   /** For a copy on a node that is down: the node as which its machine has joined again, with this volume. */
   readonly rejoinedNodeId: string;
+  /** Whether an operation of the leader is working on it, or on the volume whose new data it receives. */
+  readonly isBusy: boolean;
   /** From the node: whether a stopped container outside the swarm mounts it. */
   readonly hasStoppedContainer: boolean;
   /** For an anonymous volume: the task whose container mounts it, and where. Empty if it belongs to no task. */

@@ -101,6 +101,7 @@ export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume):
     IsEmpty: found.isEmpty,
     ChangedAt: timeOf(found.changedAtMs),
     IsProtected: found.isProtected,
+    IsBusy: found.isBusy || undefined,
     IsReachable: !found.isUnlisted,
     Trouble: TROUBLES[found.trouble],
     RejoinedAs: found.rejoinedNodeId || undefined,

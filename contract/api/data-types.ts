@@ -74,6 +74,8 @@ export interface NodeVolume {
   readonly ChangedAt?: string | undefined;
   /** Whether it has data that an existing service needs. */
   readonly IsProtected?: boolean | undefined;
+  /** Whether a move, a backup or a restore is working on it. */
+  readonly IsBusy?: boolean | undefined;
   /** Whether its node has just listed it. Otherwise this entry comes from its record. */
   readonly IsReachable?: boolean | undefined;
   readonly Trouble?: VolumeTrouble | undefined;

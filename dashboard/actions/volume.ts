@@ -97,7 +97,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
   const { nodes, services } = swarm;
   const title = volumeTitle(volume, swarm);
   const { Name: name, NodeID, Runtime: runtime, Users, IsLocal, Size } = volume;
-  if (volume.IsReachable === false) return [];
+  if (volume.IsReachable === false || volume.IsBusy) return [];
   const ref = { name, node: NodeID, runtime };
   const own = nodes.find(({ ID }) => ID === NodeID);
   const node = own ? nodeName(own) : NodeID;

@@ -1,10 +1,12 @@
 import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { isUnused, userName, userText } from "../../contract/views/inventory.ts";
 import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { isAnonymousName } from "../../contract/local-volume.ts";
+import { incomingName, isAnonymousName } from "../../contract/local-volume.ts";
 import { volumeActions } from "../actions/volume.ts";
+import { browserClock } from "../browser-clock.ts";
 import { mounterOf, volumeTitle } from "../core/names.ts";
 import { copyState } from "../core/states.ts";
 import { sizeText } from "../core/text.ts";
@@ -19,14 +21,20 @@ import { Findings } from "./findings.tsx";
 import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
 
+/** The end of an operation has no event, so the list is read again at this interval while a volume is busy. */
+const BUSY_MS = 3_000;
+
 function withoutUsers(volume: NodeVolume): string {
+  if (volume.IsBusy) return "";
   if (volume.IsMounted) return "a container";
   if (volume.IsProtected) return "a service may need it";
   return isUnused(volume) ? "unused" : "";
 }
 
 function stateOf(volume: NodeVolume): JSX.Element | undefined {
-  const state = copyState(volume);
+  const state = volume.IsBusy
+    ? ({ tone: "busy", text: "being copied" } as const)
+    : copyState(volume);
   return state && <StateLabel {...state} />;
 }
 
@@ -55,10 +63,43 @@ function usersOf(volume: NodeVolume, swarm: Swarm): JSX.Element {
   );
 }
 
-/** The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action. */
+/** A sentence for each volume in use whose data another node is receiving. */
+function movesIn(
+  volumes: readonly NodeVolume[],
+  nodeOf: (volume: NodeVolume) => string,
+): readonly string[] {
+  const busy = volumes.filter(({ IsBusy }) => IsBusy);
+  return busy.flatMap((from) => {
+    const isTarget = ({ Name, NodeID }: NodeVolume): boolean =>
+      Name === incomingName(from.Name) && NodeID !== from.NodeID;
+    const to = busy.find(isTarget);
+    // A restore of several replicas fills an incoming volume beside each of their copies.
+    const isUsedThere = busy.some(
+      ({ Name, NodeID, Users }) => NodeID === to?.NodeID && Name === from.Name && Users.length > 0,
+    );
+    return to && from.Users.length > 0 && !isUsedThere
+      ? `Volume ${from.Name} is being moved from ${nodeOf(from)} to ${nodeOf(to)}.`
+      : [];
+  });
+}
+
+/** The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action, and while one runs. */
 export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
   const { done } = usePage();
-  const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true, partial: true } }, done);
+  const [round, setRound] = useState(0);
+  const answer = useAnswer(
+    "GET /skep/v1/volumes",
+    { query: { size: true, partial: true } },
+    `${done} ${round}`,
+  );
+  const volumes = answer.value?.Volumes ?? [];
+  useEffect(
+    () =>
+      volumes.some(({ IsBusy }) => IsBusy)
+        ? browserClock.after(BUSY_MS, () => setRound((before) => before + 1))
+        : undefined,
+    [answer],
+  );
   const backups = useAnswer("GET /skep/v1/volume-backups", {}, done);
   // A volume of the same name may hold other data, so the lineage has to match.
   const lastBackup = ({ Name, DataID }: NodeVolume): string => {
@@ -111,13 +152,13 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
       <Title text="Volumes" />
       <Findings swarm={swarm} findings={findings.filter(({ Code }) => Code.startsWith("volume"))} />
       <SkippedNodes {...answer} />
+      {movesIn(volumes, nodeOf).map((text) => (
+        <p key={text} class="outcome">
+          {text}
+        </p>
+      ))}
       {answer.value && (
-        <Table
-          columns={columns}
-          rows={answer.value.Volumes}
-          idOf={idOf}
-          empty="No node has a volume."
-        />
+        <Table columns={columns} rows={volumes} idOf={idOf} empty="No node has a volume." />
       )}
       <Card title="Backups">
         <Operations now={now} />

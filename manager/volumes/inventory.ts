@@ -1,4 +1,6 @@
+import { isIncomingName, originalName } from "../../contract/local-volume.ts";
 import { isSwarmError } from "../../lib/errors.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
 import type { Inventory, ListVolumesWork, Node, NodeVolume } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "./modules.ts";
@@ -19,6 +21,17 @@ export interface VolumeQuery extends Pick<ListVolumesWork, "name" | "node" | "wi
 
 function nodesOf(view: StoreView, ref: string): readonly Node[] {
   return ref === "" ? [...view.node.all()] : [view.node.resolve(ref)];
+}
+
+/** The volumes that the caller may see, with their records. Only its lease shows a move that has not stopped its replicas yet. */
+function forCaller(modules: DataModules, volumes: readonly NodeVolume[]): readonly NodeVolume[] {
+  const isBusy = ({ nodeId, volume }: NodeVolume): boolean => {
+    if (!volume) return false;
+    const name = isIncomingName(volume.name) ? originalName(volume.name) : volume.name;
+    return modules.leases.has(copyId(nodeId, { ...volume, name }));
+  };
+  const visible = visibleVolumes(modules, described(modules.store.view, volumes));
+  return visible.map((one) => ({ ...one, isBusy: isBusy(one) }));
 }
 
 /** The volumes as the nodes list them, without their records. */
@@ -50,7 +63,7 @@ export async function listVolumes(
   const found = await askForVolumes(modules, request, signal, onAnswer);
   return {
     ...found,
-    volumes: visibleVolumes(modules, described(store.view, found.volumes)),
+    volumes: forCaller(modules, found.volumes),
   };
 }
 
@@ -67,7 +80,7 @@ export function recordedVolumes(
       (nodeId === "" || copy.nodeId === nodeId) &&
       !isRetired(view, copy),
   );
-  return visibleVolumes(modules, described(view, copies.map(unlisted)));
+  return forCaller(modules, copies.map(unlisted));
 }
 
 /** The volumes shown to users: those that nodes have, and those known only from records that hold or held data. */

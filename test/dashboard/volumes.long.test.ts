@@ -63,6 +63,45 @@ describe("the volume of a stopped replica in the dashboard", function () {
   });
 });
 
+describe("a running move in the dashboard", function () {
+  this.timeout(3 * WAIT_MS);
+  const cluster = useCluster(chromiumPath() === "" ? 0 : 1, 1);
+
+  it("is shown after a reload, and its volumes have no actions until it ends", async function () {
+    skipWhere(this, chromiumPath() === "" ? "needs Chromium" : sandboxRefusal());
+    const Target = path.join(cluster.root, "mnt");
+    fs.mkdirSync(Target);
+    // The move waits for the replica, which ends only when the test lets it.
+    await cluster.create("db", {
+      script: `trap 'until [ -e ${Target}/end ]; do sleep 0.1; done; exit' TERM; echo row >${Target}/rows; while :; do sleep 0.1; done`,
+      container: { Mounts: [{ Type: "volume", Source: "data", Target }], StopGracePeriod: 120e9 },
+    });
+    await cluster.running("db", 1);
+    const dataOn = (name: string): string =>
+      path.join(cluster.node(name).dir, "runtime/processes/volumes/data/_data");
+    const [from, to] = fs.existsSync(dataOn("m1")) ? ["m1", "w1"] : ["w1", "m1"];
+    await using browser = await openBrowser(chromiumPath());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(WAIT_MS);
+    const command = cluster.node("m1").follow("dashboard", "--url");
+    try {
+      await page.goto(await linkOf(command));
+      await page.locator("nav").getByRole("link", { name: "Volumes" }).click();
+      const move = page.getByRole("button", { name: "Move", exact: true });
+      await move.click();
+      await page.locator("dialog [type=submit]").click();
+      await page.getByText("It goes on if you close this page").waitFor();
+      await page.reload();
+      await page.getByText(`Volume data is being moved from ${from} to ${to}.`).waitFor();
+      assert.equal(await page.locator("tbody").getByRole("button").count(), 0);
+      fs.writeFileSync(path.join(dataOn(from), "end"), "");
+      await page.getByRole("row").filter({ has: move }).getByRole("link", { name: to }).waitFor();
+    } finally {
+      await command.stop();
+    }
+  });
+});
+
 describe("the backups of a volume in the dashboard", function () {
   this.timeout(3 * WAIT_MS);
   const cluster = useCluster(chromiumPath() === "" ? 0 : 1, 0);
