@@ -165,13 +165,18 @@ export function causesAmong(
     return lacking?.Level === "note" ? undefined : lacking;
   }
 
-  /** Failing tasks explain a rollback only if they have the spec that was rolled back, and not the one that returned. */
-  function ofRollback(finding: Finding): Finding | undefined {
-    const failed = finding.Code === "update-rolled-back" && shownBy(finding);
+  /**
+   * Failing tasks explain a rollback only if they have the spec that was rolled back, and not the one that returned. If
+   * the update names no failed task, they must have failed before the rollback ended.
+   */
+  function ofRollback(finding: Finding, { UpdateStatus }: Service): Finding | undefined {
+    if (finding.Code !== "update-rolled-back") return undefined;
     const failing = found(finding.Subject.ID, ["tasks-failing"]);
-    return failed && failing && isDeepStrictEqual(failed.Spec, shownBy(failing)?.Spec)
-      ? failing
-      : undefined;
+    const [failed, last] = [shownBy(finding), failing && shownBy(failing)];
+    const isCause = failed
+      ? isDeepStrictEqual(failed.Spec, last?.Spec)
+      : Date.parse(last?.Status.Timestamp ?? "") <= Date.parse(UpdateStatus?.CompletedAt ?? "");
+    return isCause ? failing : undefined;
   }
 
   /**
@@ -200,7 +205,7 @@ export function causesAmong(
       ofNode(finding, service) ??
       ofDependency(finding, service) ??
       ofImage(finding) ??
-      ofRollback(finding) ??
+      ofRollback(finding, service) ??
       found(service.ID, WITHIN_SERVICE[Code] ?? [])
     );
   };

@@ -143,7 +143,7 @@ describe("one finding for one cause", () => {
       ["paused", "site-redirect-late"],
       ["rollback_completed", "site-unanswered"],
     ] as const) {
-      const UpdateStatus = { State, Failure: "exit", CompletedAt: at(MINUTE) };
+      const UpdateStatus = { State, Failure: "exit", CompletedAt: at(1_000) };
       const Problem = { Code, Text: "refused", Next: "" };
       const findings = findingsOf({
         services: [member("shop_web", [0, 1], { UpdateStatus })],

@@ -75,7 +75,7 @@ describe("a member's operations on data", () => {
       tx.update("volumeCopy", { ...world.copy("w1", "data"), teamId: "blue" });
     });
     const archive = fs.readFileSync(world.backupsOn("m1")[0]!);
-    await restoreVolume({ ...work, overwrite: true }, as("blue"), world.client(archive));
+    await restoreVolume({ ...work, overwrite: true }, world.modules, world.client(archive));
     const namesFor = async (team: string) =>
       (await shownVolumes(as(team), ALL, signal)).volumes.map((one) => one.volume?.name).toSorted();
     assert.match((await namesFor("blue")).join(), /^data,data\.skep-replaced-\w+$/);
