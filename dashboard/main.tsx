@@ -50,7 +50,7 @@ function App(): JSX.Element {
       <Header info={info} isBehind={known.isBehind} onSearch={() => setSearching(true)} />
       <Menu screen={route.screen} />
       <main class={isLive && !known.isBehind ? "" : "outdated"}>
-        {!isLive && <Outdated known={known} servedBy={info?.Swarm.NodeID} />}
+        {!isLive && <Outdated known={known} info={info} />}
         <Screen known={known} route={route} />
         <p class="notice" role="status">
           {notice}

@@ -2,6 +2,7 @@
 import { swarmImages } from "../contract/views/inventory.ts";
 import { shortName, stackOf } from "../contract/views/stacks.ts";
 import { nodeName, serviceName, type Swarm } from "../contract/views/swarm.ts";
+import { localVolumes } from "../contract/views/volumes.ts";
 import type { Team } from "../contract/api/access-types.ts";
 import type { Service } from "../contract/api/service-types.ts";
 import type { NodeImage, NodeVolume } from "../contract/api/data-types.ts";
@@ -9,6 +10,7 @@ import type { Network, SecretOrConfig } from "../contract/api/types.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { assignStack, CREATE_TEAM, createToken, grantRole, invite } from "./actions/access.ts";
 import type { Action } from "./actions/action.ts";
+import { backUpNow, stackBackupActions } from "./actions/backup.ts";
 import { addNode, nodeActions } from "./actions/node.ts";
 import { CREATE_NETWORK, createObject, objectActions } from "./actions/objects.ts";
 import { ADD_RECEIVER } from "./actions/receiver.ts";
@@ -28,7 +30,7 @@ const LOGS = "GET /services/:id/logs";
 /** The other words that people use, by the beginning of an entry's kind and title. */
 const SYNONYMS: readonly (readonly [RegExp, string])[] = [
   [/^action Roll back /, "rollback revert undo"],
-  [/^action Back up /, "backup"],
+  [/^action Back up /, "backup backups"],
   [/^action (?:Remove|Revoke) /, "delete rm"],
   [/^action (?:Create|Add) /, "new add create"],
   [/^action Create a join token/, "node machine"],
@@ -83,6 +85,8 @@ function entriesOf(actions: readonly Action[]): readonly Entry[] {
   return actions.map((action) => ({ ...action, kind: "action", action }));
 }
 
+const hasData = ({ Spec }: Service): boolean => localVolumes(Spec).length > 0;
+
 function serviceEntry(service: Service, { tasks }: Swarm): Found {
   const name = serviceName(service);
   const more = (): readonly Entry[] => {
@@ -93,6 +97,7 @@ function serviceEntry(service: Service, { tasks }: Swarm): Found {
     const needs = "POST /skep/v1/tasks/:id/exec";
     return [
       ...entriesOf([...rolloutActions(service), ...serviceActions(service)]),
+      ...entriesOf(hasData(service) ? [backUpNow(service)] : []),
       { title: `Log of ${name}`, kind: "log", link: logLink(name), needs: LOGS },
       ...(task ? [{ title, kind: "action", link: terminalLink(task.ID), needs } as const] : []),
     ];
@@ -123,6 +128,7 @@ function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Fou
         { title: `Edit stack ${name}`, kind: "editor", link: editorLink(name), needs: DEPLOY },
         { title: `Log of stack ${name}`, kind: "log", link: stackLink(name), needs: LOGS },
         ...entriesOf([...stackActions(name, services), assignStack(name, services, others.teams)]),
+        ...entriesOf(services.some(hasData) ? stackBackupActions(name, false) : []),
       ];
     },
   });
@@ -207,7 +213,15 @@ export function search(
   const ofObjects = [...acted].flatMap(
     ({ names, more }) => more?.().map((entry) => ({ ...entry, names })) ?? [],
   );
-  const found = [...similar, ...general, ...ofObjects].filter((entry) => {
+  // A service and each of its volumes offer the same backup.
+  const alike = groupBy(ofObjects, (entry) =>
+    entry.title.startsWith("Back up ") ? entry.title : entry,
+  );
+  const distinct = [...alike.values()].map((all) => ({
+    ...all[0]!,
+    names: all.flatMap(({ names = [] }) => names),
+  }));
+  const found = [...similar, ...general, ...distinct].filter((entry) => {
     const text = textOf(entry);
     return words.every((word) => text.includes(word)) && (!entry.needs || may(entry.needs));
   });

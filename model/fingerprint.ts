@@ -32,7 +32,9 @@ export function checkSeen(services: readonly Service[], seen: readonly string[])
     const { spec, step } = fingerprintsOf(service);
     if (known.has(spec) || known.has(step)) continue;
     const hasSameSpec = seen.some((one) => one.startsWith(`${spec}.`));
-    const change = hasSameSpec ? "has gone on to another step or run" : "was changed";
+    const wasSeen = seen.some((one) => one.startsWith(`${service.id}.`));
+    const other = wasSeen ? "was changed" : "was added";
+    const change = hasSameSpec ? "has gone on to another step or run" : other;
     throw failedPrecondition(
       `nothing was done, because service ${nameOf(service)} ${change} since you looked at it. Look at it again first`,
     );

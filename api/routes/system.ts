@@ -1,4 +1,6 @@
 import { IN_DOCKER_SWARM } from "../../contract/advice.ts";
+import { hostPortText } from "../../lib/host-port.ts";
+import { accessAddresses } from "../../model/access.ts";
 import { policyInForce } from "../../model/data/volume-policy.ts";
 import { NodeRole, ReadConsistency, type Node } from "../../proto/generated.ts";
 import { ENCRYPTION_OFF_COMMAND } from "../../contract/overlay-encryption.ts";
@@ -125,6 +127,14 @@ async function version(request: ApiRequest): Promise<ReplyTo<"GET /version">> {
   });
 }
 
+function accessAddressesJson(port: number, nodes: readonly Node[]): Record<string, string> {
+  const managers = nodes.flatMap(({ id, managerStatus }) =>
+    managerStatus?.addr ? { nodeId: id, controlAddr: managerStatus.addr } : [],
+  );
+  const found = accessAddresses(port, managers, new Map(nodes.map((node) => [node.id, node])));
+  return Object.fromEntries([...found].map(([id, address]) => [id, hostPortText(address)]));
+}
+
 /** The facts that only managers know: counts and the cluster. A failure is reported as a text in the response. */
 async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInfo>> {
   const control = request.control();
@@ -145,6 +155,9 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
       Cluster: cluster ? clusterInfoJson(cluster) : undefined,
       VolumePolicy: cluster ? policyInForce(cluster, nodes) : undefined,
       OverlayEncryption: cluster ? encryptionJson(cluster) : undefined,
+      AccessAddresses: cluster?.accessPort
+        ? accessAddressesJson(cluster.accessPort.port, nodes)
+        : undefined,
       HasDefaultBackups: isDefault || undefined,
       DefaultBackupsWaitFor: awaited.length > 0 ? awaited.toSorted() : undefined,
       Warnings: [...(managers === 2 ? [TWO_MANAGERS_WARNING] : []), ...warnings],

@@ -131,6 +131,8 @@ export interface SwarmInfo {
   readonly Managers?: number;
   readonly Warnings?: readonly string[] | null;
   readonly Cluster?: Cluster | null;
+  /** Skep: `host:port` of each manager's access port, by node ID. Absent while that port is closed. */
+  readonly AccessAddresses?: Readonly<Record<string, string>>;
 }
 
 export interface Cluster extends Stored {

@@ -49,6 +49,8 @@ export interface Action {
   /** Its effects on the swarm, in sentences, and further effects fetched from the manager. */
   readonly affects?: readonly string[];
   readonly forecast?: (api: Requests, values: Values) => Promise<readonly string[]>;
+  /** Whether the forecast has found something to do. Otherwise the dialog does not offer to run it. @default it has */
+  readonly hasPlan?: () => boolean;
   /** Throws if the values are wrong. */
   readonly command: (values: Values, ownLabel: string) => string;
   readonly run: (values: Values, work: ActionWork) => Promise<unknown>;

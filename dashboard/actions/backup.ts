@@ -66,6 +66,7 @@ function restore(name: string, body: RestoreDataRequest, warnings: readonly stri
       plan ??= await send(api, "POST /skep/v1/volume-backups/plan-restore", { body });
       return planLines(plan);
     },
+    hasPlan: () => plan !== undefined,
     command: () =>
       swarmLine(
         "backup restore",

@@ -291,6 +291,7 @@ export function rollBackStack(name: string): Action {
         ...missing,
       ];
     },
+    hasPlan: () => Planned !== "",
     command: () => swarmLine("stack rollback", name),
     async run(_, work) {
       const { api, onWarning } = work;

@@ -39,7 +39,7 @@ export function setsOf(
 export function drillState({ Set: set, ID, IsSetIncomplete, service }: BackupSet): State {
   const { FailedSets = [], PassedSets = [] } = service?.DrillStatus ?? {};
   if (IsSetIncomplete) return { tone: "bad", text: "incomplete" };
-  if (FailedSets.includes(set ?? ID)) return { tone: "bad", text: "failed" };
-  if (PassedSets.includes(set ?? ID)) return { tone: "good", text: "passed" };
-  return { tone: "idle", text: "no result" };
+  if (FailedSets.includes(set ?? ID)) return { tone: "bad", text: "drill failed" };
+  if (PassedSets.includes(set ?? ID)) return { tone: "good", text: "drill passed" };
+  return { tone: "idle", text: "no drill result" };
 }

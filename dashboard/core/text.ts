@@ -26,6 +26,11 @@ export function headingOf(cause: string): string {
   return OPENING.test(cause) ? capitalize(cause) : cause;
 }
 
+/** A refusal as a dialog shows it. The managers advise flags, which only the command line has. */
+export function refusalText(message: string): string {
+  return message.replace(/\badd (?=--\w)/g, "run this dialog's command in a terminal with ");
+}
+
 /** A size with one decimal at most. */
 export function sizeText(bytes: number): string {
   return formatBytes(bytes).replace(/(\.\d)\d+/, "$1");

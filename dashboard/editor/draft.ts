@@ -201,7 +201,8 @@ export function deployLine(draft: Draft, isCompose: boolean): string {
     ...wordsOf(draft.profiles).flatMap((profile) => ["--profile", profile]),
     ...(draft.prune ? ["--prune"] : []),
     ...(draft.data ? ["--data", draft.data] : []),
-    ...(draft.allowPrivileged ? ["--allow-privileged"] : []),
+    // `swarm up` always allows that, and has no such flag.
+    ...(draft.allowPrivileged && !isCompose ? ["--allow-privileged"] : []),
   ];
   return isCompose
     ? swarmLine("up -p", draft.name, ...flags)

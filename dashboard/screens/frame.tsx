@@ -1,7 +1,8 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Followed } from "../../client/follow/follow.ts";
-import type { Info } from "../../contract/api/types.ts";
+import { DASHBOARD_PATH } from "../../contract/api/extensions.ts";
+import type { Info, Node } from "../../contract/api/types.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { browserClock } from "../browser-clock.ts";
@@ -48,17 +49,20 @@ export function Header(props: {
 /** Says why the screen is outdated, how old it is, and where else the swarm can be reached. */
 export function Outdated(props: {
   readonly known: Followed;
-  /** The ID of the manager that serves the page. */
-  readonly servedBy: string | undefined;
+  /** From the manager that serves the page. */
+  readonly info: Info | undefined;
 }): JSX.Element {
   const { error, swarm } = props.known;
   const { lostAt = Infinity } = usePage().contact;
   const [now, setNow] = useState(browserClock.now());
   useEffect(() => browserClock.after(1_000, () => setNow(browserClock.now())), [now]);
   const [failedAt] = useState(Math.min(now, lostAt));
+  const { NodeID, AccessAddresses: ports = {} } = props.info?.Swarm ?? {};
+  const addressOf = ({ ID, Status }: Node): string | undefined =>
+    ports[ID] ? `https://${ports[ID]}${DASHBOARD_PATH}` : Status.Addr;
   const others = (swarm?.nodes ?? [])
-    .filter(({ ID, ManagerStatus }) => ManagerStatus && ID !== props.servedBy)
-    .map((node) => `${nodeName(node)} (${node.Status.Addr})`)
+    .filter(({ ID, ManagerStatus }) => ManagerStatus && ID !== NodeID)
+    .map((node) => `${nodeName(node)} (${addressOf(node)})`)
     .toSorted();
   return (
     <p class="banner" role="alert">

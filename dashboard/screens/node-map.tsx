@@ -8,7 +8,7 @@ import { cpusText, sizeText } from "../core/text.ts";
 import { measured } from "../core/usage.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
-import { StateLabel } from "../ui/state.tsx";
+import { NodeStateLabel } from "../ui/state.tsx";
 import { useIsNear } from "../use-is-near.ts";
 import { useLater } from "../use-later.ts";
 
@@ -80,7 +80,7 @@ function NodeCard(props: {
       {isNear && (
         <>
           <p class="quiet">
-            <StateLabel {...nodeState(node)} /> {roleOf(node)}
+            <NodeStateLabel {...nodeState(node)} /> {roleOf(node)}
             {seesPart && ", only your tasks are shown"}
           </p>
           <div class="tiles">

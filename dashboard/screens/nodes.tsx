@@ -11,7 +11,7 @@ import { clockText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
 import { Actions, Card, Facts, Filter, Missing, Title } from "../ui/layout.tsx";
-import { StateLabel } from "../ui/state.tsx";
+import { NodeStateLabel, StateLabel } from "../ui/state.tsx";
 import { actionsColumn, Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { Charts, useUsage } from "./charts.tsx";
@@ -78,7 +78,7 @@ export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
     {
       title: "State",
       key: ({ node }) => nodeState(node).text,
-      cell: ({ node }) => <StateLabel {...nodeState(node)} />,
+      cell: ({ node }) => <NodeStateLabel {...nodeState(node)} />,
     },
     { title: "Role", key: ({ node }) => roleOf(node), cell: ({ node }) => roleOf(node) },
     {
@@ -142,7 +142,7 @@ export function NodeScreen({ id, ...view }: View & { readonly id: string }): JSX
   };
   return (
     <>
-      <Title text={name} state={<StateLabel {...nodeState(node)} />} about={about}>
+      <Title text={name} state={<NodeStateLabel {...nodeState(node)} />} about={about}>
         <Actions of={nodeActions(node, swarm)} />
       </Title>
       <Findings swarm={swarm} findings={findings.filter(({ Subject }) => Subject.ID === id)} />

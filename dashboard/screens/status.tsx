@@ -8,7 +8,7 @@ import type { Site } from "../../contract/sites/site-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { quorumState, verdictState } from "../core/states.ts";
 import { nodeLink, serviceLink, stackLink } from "../route.ts";
-import { StateLabel } from "../ui/state.tsx";
+import { NodeStateLabel, StateLabel } from "../ui/state.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { SiteLinks } from "./sites.tsx";
 
@@ -110,7 +110,7 @@ export function NodeLine(props: {
     <ul class="card links" aria-label="Nodes">
       {Nodes.slice(0, NODES_MAX).map(({ ID, Name, Health }) => (
         <li key={ID}>
-          <a href={nodeLink(ID)}>{Name}</a> <StateLabel {...verdictState(Health)} />
+          <a href={nodeLink(ID)}>{Name}</a> <NodeStateLabel {...verdictState(Health)} />
         </li>
       ))}
       {Nodes.length > NODES_MAX && (
@@ -119,7 +119,8 @@ export function NodeLine(props: {
         </li>
       )}
       <li>
-        <a href="#/managers">Managers</a> <StateLabel {...quorumState(quorumNow(props.nodes))} />
+        <a href="#/managers">Managers</a>{" "}
+        <NodeStateLabel {...quorumState(quorumNow(props.nodes))} />
       </li>
     </ul>
   );

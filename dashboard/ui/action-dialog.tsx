@@ -6,7 +6,7 @@ import type { Action, ActionWork } from "../actions/action.ts";
 import { anySignal } from "../any-signal.ts";
 import { changeApi, pageApi } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
-import { withoutBidi } from "../core/text.ts";
+import { refusalText, withoutBidi } from "../core/text.ts";
 import { followOperation } from "../operation.ts";
 import { usePage } from "../page-context.ts";
 import { Command } from "./command.tsx";
@@ -45,7 +45,7 @@ async function mustAnswer(signal: AbortSignal): Promise<void> {
 
 /** Without an answer, the page cannot know whether the managers have the request. */
 function failureText(error: unknown, isStored: boolean): string {
-  if (!isSwarmError(error, "unavailable")) return messageOf(error);
+  if (!isSwarmError(error, "unavailable")) return refusalText(messageOf(error));
   const outcome = isStored
     ? "The managers have the request, and finish it."
     : "It is not known whether this was done.";
@@ -72,7 +72,7 @@ function useAffects(
       if (!asking.signal.aborted) setTold(lines);
     };
     forecast?.(pageApi(asking.signal), (name) => values[name] ?? "").then(tell, (error: unknown) =>
-      tell([`There is no forecast: ${messageOf(error)}`]),
+      tell([`There is no forecast: ${refusalText(messageOf(error))}`]),
     );
     return () => asking.abort();
   }, [forecast, values]);
@@ -161,8 +161,10 @@ export function ActionDialog(props: {
     else note({ phase: "done", step: "", notes });
   };
   // Nobody deletes or stops something before the dialog has said what.
+  const isOffered = run.phase !== "done" && (!isComplete || action.hasPlan?.() !== false);
   const canSubmit =
     isLive &&
+    isOffered &&
     run.phase === "asking" &&
     wrong === "" &&
     (isComplete || (fields.length > 0 && !isDestructive));
@@ -209,10 +211,10 @@ export function ActionDialog(props: {
         <footer>
           {canClose && (
             <button type="button" autofocus={isDestructive} onClick={onClose}>
-              {run.phase === "done" || goesOn ? "Close" : "Cancel"}
+              {!isOffered || goesOn ? "Close" : "Cancel"}
             </button>
           )}
-          {run.phase !== "done" && (
+          {isOffered && (
             <button
               type="submit"
               class={isDestructive ? "primary danger" : "primary"}

@@ -118,10 +118,12 @@ describe("the rollback of a stack in the dashboard", () => {
       "This undoes the last deployment.",
       "blog_cache is removed.",
     ]);
+    assert.equal(action.hasPlan?.(), true);
     assert.deepEqual(await action.forecast?.(api, () => ""), [
       "No service of stack blog has to change.",
       "It cannot bring back blog_db: it has been removed since.",
     ]);
+    assert.equal(action.hasPlan?.(), false);
     await assert.rejects(
       action.run(() => "", { api } as ActionWork),
       /Nothing was changed/,

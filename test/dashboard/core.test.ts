@@ -8,7 +8,7 @@ import type { Task } from "../../contract/api/types.ts";
 import { changedEntries, changesOf, editable, pairOf } from "../../dashboard/core/pairs.ts";
 import { serviceRows } from "../../dashboard/core/service-rows.ts";
 import { optionTexts, siteTexts } from "../../dashboard/core/settings.ts";
-import { base64Of, fileText } from "../../dashboard/core/text.ts";
+import { base64Of, fileText, refusalText } from "../../dashboard/core/text.ts";
 import { jobsOf, plannedRuns } from "../../dashboard/core/jobs.ts";
 import { findingsIn, MINUTE, NOW, service, swarm, task } from "../fakes/lists.ts";
 
@@ -95,12 +95,19 @@ describe("the backups of volumes", () => {
       ),
       [
         "db.1 data 10 incomplete",
-        "db.1 data wal 20 failed",
-        "db.1 data wal 20 passed",
-        "db.1 data 10 no result",
-        "db.1 wal 10 no result",
+        "db.1 data wal 20 drill failed",
+        "db.1 data wal 20 drill passed",
+        "db.1 data 10 no drill result",
+        "db.1 wal 10 no drill result",
       ],
     );
+  });
+});
+
+describe("a refusal in a dialog", () => {
+  it("says that the flag which it advises is for the command line", () => {
+    assert.match(refusalText("to go on, add --force"), /command in a terminal with --force$/);
+    assert.equal(refusalText("add a node"), "add a node");
   });
 });
 

@@ -163,9 +163,13 @@ describe("what the dashboard shows is current, or visibly not", function () {
     const logs = [await open(ada, "stacks/shop"), await open(ada, "services/shop_web")];
     const managers = await open(bob, "managers");
     await managers.getByText("3 of 3 managers answer").waitFor();
+    const overview = await open(bob, "");
+    await overview.getByText("1 more may fail").waitFor();
     await Promise.all(logs.map(assertLogGoesOn));
     await cluster.node("m2").stop("SIGKILL");
-    await managers.getByText(/Other managers: m1 \(.*\), m3 \(/).waitFor();
+    await managers.getByText(/Other managers: m1 \(https:.*:\d+\/dashboard\/\), m3 \(/).waitFor();
+    await overview.getByRole("list", { name: "Nodes" }).getByText("unknown").first().waitFor();
+    assert.equal(await overview.getByText(/^(ready|1 more may fail)$/).count(), 0);
     assert.equal(await managers.getByText("managers answer").count(), 0);
     for (const page of logs) {
       await page.getByText(/Not updated for [4-9] seconds/).waitFor();

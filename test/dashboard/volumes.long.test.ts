@@ -131,6 +131,14 @@ describe("the backups of a volume in the dashboard", function () {
       await page.goto(await linkOf(command));
       await page.locator("nav").getByRole("link", { name: "Volumes" }).click();
       await page.getByRole("row", { name: /^data .*Now .* ago/ }).waitFor();
+      await page.route("**/v1/volumes?*", () => {});
+      await page.keyboard.press("/");
+      for (const query of ["backup", "back up", "backup db"]) {
+        await page.getByRole("dialog").locator("input").fill(query);
+        await page.getByRole("dialog").getByText("Back up the volumes of db").waitFor();
+      }
+      await page.keyboard.press("Escape");
+      await page.unrouteAll();
       await page.setViewportSize({ width: 360, height: 800 });
       await assertReadable(page, "backups on a phone");
       await page.getByRole("button", { name: "Restore" }).first().click();
@@ -153,7 +161,7 @@ describe("the backups of a volume in the dashboard", function () {
       await dialog.getByText("Sending the request.").waitFor();
       assert.doesNotMatch(await dialog.innerText(), /if you close this page/);
       const asked = page.waitForEvent("dialog");
-      await page.close({ runBeforeUnload: true });
+      await page.evaluate("setTimeout(() => location.reload())");
       await (await asked).dismiss();
       arrival.resolve();
       // Close is offered while the restore still runs.

@@ -17,6 +17,10 @@ describe("the fingerprint of a service", () => {
     assert.throws(() => checkSeen([completed], [step]), /has gone on to another step/);
   });
 
+  it("is missing for a service that was added", () => {
+    assert.throws(() => checkSeen([aService("cache")], [spec]), /cache was added since/);
+  });
+
   it("does not match after a rollback, also once a stop and a start have erased its status", () => {
     const rolledBack = inState(UpdateStatusState.ROLLBACK_COMPLETED);
     for (const service of [rolledBack, { ...rolledBack, updateStatus: null, starts: 1 }])
