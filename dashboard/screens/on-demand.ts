@@ -5,8 +5,10 @@
 export { HistoryScreen } from "./history.tsx";
 export { ImagesScreen } from "./images.tsx";
 export { JobsScreen } from "./jobs.tsx";
+export { ManagersScreen } from "./managers.tsx";
 export { NetworksScreen } from "./networks.tsx";
 export { NotificationsScreen } from "./notifications.tsx";
 export { ObjectsScreen } from "./objects.tsx";
 export { StackEditorScreen } from "./stack-editor.tsx";
+export { TerminalScreen } from "./terminal.tsx";
 export { VolumesScreen } from "./volumes.tsx";

@@ -7,25 +7,25 @@ import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";
 import { Title } from "../ui/layout.tsx";
 import { onDemand } from "../ui/on-demand.tsx";
-import { ManagersScreen } from "./managers.tsx";
 import { NodeScreen, NodesScreen } from "./nodes.tsx";
 import { OverviewScreen } from "./overview.tsx";
 import { ServiceScreen } from "./service.tsx";
 import { ServicesScreen } from "./services.tsx";
 import { StackScreen, StacksScreen } from "./stacks.tsx";
 import { TeamsScreen } from "./teams.tsx";
-import { TerminalScreen } from "./terminal.tsx";
 import { SitesScreen } from "./sites.tsx";
 
 const HistoryScreen = onDemand(async () => (await import("./on-demand.ts")).HistoryScreen);
 const ImagesScreen = onDemand(async () => (await import("./on-demand.ts")).ImagesScreen);
 const JobsScreen = onDemand(async () => (await import("./on-demand.ts")).JobsScreen);
+const ManagersScreen = onDemand(async () => (await import("./on-demand.ts")).ManagersScreen);
 const NetworksScreen = onDemand(async () => (await import("./on-demand.ts")).NetworksScreen);
 const NotificationsScreen = onDemand(
   async () => (await import("./on-demand.ts")).NotificationsScreen,
 );
 const ObjectsScreen = onDemand(async () => (await import("./on-demand.ts")).ObjectsScreen);
 const StackEditorScreen = onDemand(async () => (await import("./on-demand.ts")).StackEditorScreen);
+const TerminalScreen = onDemand(async () => (await import("./on-demand.ts")).TerminalScreen);
 const VolumesScreen = onDemand(async () => (await import("./on-demand.ts")).VolumesScreen);
 
 /** Times such as "5 seconds ago" are renewed this often. */

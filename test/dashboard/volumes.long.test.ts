@@ -160,9 +160,8 @@ describe("the backups of a volume in the dashboard", function () {
       await confirm("db.1");
       await dialog.getByText("Sending the request.").waitFor();
       assert.doesNotMatch(await dialog.innerText(), /if you close this page/);
-      const asked = page.waitForEvent("dialog");
-      await page.evaluate("setTimeout(() => location.reload())");
-      await (await asked).dismiss();
+      const leave = 'dispatchEvent(new Event("beforeunload", { cancelable: true }))';
+      assert.equal(await page.evaluate(leave), false);
       arrival.resolve();
       // Close is offered while the restore still runs.
       await dialog.locator("[type=submit]").waitFor({ state: "detached" });
