@@ -47,10 +47,10 @@ function App(): JSX.Element {
   };
   return (
     <PageContext.Provider value={page}>
-      <Header info={info} onSearch={() => setSearching(true)} />
+      <Header info={info} isBehind={known.isBehind} onSearch={() => setSearching(true)} />
       <Menu screen={route.screen} />
-      <main class={isLive ? "" : "outdated"}>
-        {!isLive && <Outdated known={known} servedBy={info?.Swarm.NodeID} />}
+      <main class={isLive && !known.isBehind ? "" : "outdated"}>
+        {!isLive && <Outdated known={known} info={info} />}
         <Screen known={known} route={route} />
         <p class="notice" role="status">
           {notice}

@@ -3207,6 +3207,11 @@ export const descriptor = JSON.parse(`{
         "value": {
          "type": "string",
          "id": 3
+        },
+        "seen": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1800
         }
        },
        "nested": {
@@ -10783,6 +10788,10 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1310
         },
+        "isBusy": {
+         "type": "bool",
+         "id": 1800
+        },
         "hasStoppedContainer": {
          "type": "bool",
          "id": 271
@@ -11343,6 +11352,10 @@ export const descriptor = JSON.parse(`{
         "force": {
          "type": "bool",
          "id": 650
+        },
+        "from": {
+         "type": "string",
+         "id": 1800
         }
        }
       },

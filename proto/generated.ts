@@ -1835,6 +1835,8 @@ export interface SetLabelRequest {
   readonly key: string;
   /** Empty = remove the label. */
   readonly value: string;
+  /** The values that the caller has seen, with "" for no label. Empty = no condition. */
+  readonly seen: readonly string[];
 }
 
 export interface SetLabelRequestTarget {
@@ -4750,6 +4752,8 @@ export interface NodeVolume {
   readonly pruneClass: PruneClass;
   /** For a copy on a node that is down: the node as which its machine has joined again, with this volume. */
   readonly rejoinedNodeId: string;
+  /** Whether an operation of the leader is working on it, or on the volume whose new data it receives. */
+  readonly isBusy: boolean;
   /** From the node: whether a stopped container outside the swarm mounts it. */
   readonly hasStoppedContainer: boolean;
   /** For an anonymous volume: the task whose container mounts it, and where. Empty if it belongs to no task. */
@@ -4973,6 +4977,8 @@ export interface MoveWork {
   readonly leaveData: boolean;
   /** Whether replicas stop even if their services fall below `min_available`. */
   readonly force: boolean;
+  /** The node on which the caller has seen the replica. Empty = no condition. */
+  readonly from: string;
 }
 
 /** Asks what a move of one replica, or of all data on a node, would copy and leave. Nothing is changed. */

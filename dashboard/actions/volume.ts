@@ -13,6 +13,7 @@ import { backUpNow } from "./backup.ts";
 
 function move(
   user: NodeVolume["Users"][number],
+  from: string,
   sharing: readonly string[],
   others: readonly string[],
   seen: string | undefined,
@@ -36,12 +37,17 @@ function move(
       ...(sharing.length > 0
         ? [`Those that share the volume are stopped and moved too: ${namesText(sharing)}.`]
         : []),
-      "It goes on if you close this page, as long as your session lasts. Only this dialog says if it fails.",
+      "Only this dialog says if it fails.",
     ],
     command: (values) =>
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
     async run(values, work) {
-      const body = { Slot: user.Slot, Node: values("to"), Overwrite: values("overwrite") !== "" };
+      const body = {
+        Slot: user.Slot,
+        From: from,
+        Node: values("to"),
+        Overwrite: values("overwrite") !== "",
+      };
       await work.operate(
         callTo("POST /skep/v1/services/:id/move", { id: user.Service, query: { seen }, body }),
       );
@@ -91,7 +97,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
   const { nodes, services } = swarm;
   const title = volumeTitle(volume, swarm);
   const { Name: name, NodeID, Runtime: runtime, Users, IsLocal, Size } = volume;
-  if (volume.IsReachable === false) return [];
+  if (volume.IsReachable === false || volume.IsBusy) return [];
   const ref = { name, node: NodeID, runtime };
   const own = nodes.find(({ ID }) => ID === NodeID);
   const node = own ? nodeName(own) : NodeID;
@@ -131,7 +137,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
     run: (_, { api }) => removeVolume(api, ref, { prune: volume.Prune }),
   };
   return [
-    ...(user && isMovable ? [move(user, sharing, others, seen)] : []),
+    ...(user && isMovable ? [move(user, NodeID, sharing, others, seen)] : []),
     ...(IsLocal && saved ? [backUpNow(saved)] : []),
     ...(IsLocal ? [download({ ...ref, title }, node, running.length > 0, wantsStop)] : []),
     ...(isUnused(volume) ? [remove] : []),

@@ -1,12 +1,12 @@
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { send } from "../../client/api.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import type { Action, ActionWork } from "../actions/action.ts";
 import { anySignal } from "../any-signal.ts";
 import { changeApi, pageApi } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
-import { withoutBidi } from "../core/text.ts";
+import { refusalText, withoutBidi } from "../core/text.ts";
 import { followOperation } from "../operation.ts";
 import { usePage } from "../page-context.ts";
 import { Command } from "./command.tsx";
@@ -20,8 +20,10 @@ interface Run {
   readonly phase: "asking" | "running" | "done";
   /** The managers finish it without the page. */
   readonly isStored?: boolean;
-  /** An operation has begun, which the page's server follows to its end, and whose result the managers keep. */
+  /** An operation has begun, which the page's server follows to its end. */
   readonly hasBegun?: boolean;
+  /** The managers keep the result of that operation. */
+  readonly isResultKept?: boolean | undefined;
   readonly step?: string;
   readonly notes?: readonly string[];
   readonly next?: string;
@@ -43,11 +45,18 @@ async function mustAnswer(signal: AbortSignal): Promise<void> {
 
 /** Without an answer, the page cannot know whether the managers have the request. */
 function failureText(error: unknown, isStored: boolean): string {
-  if (!isSwarmError(error, "unavailable")) return messageOf(error);
+  if (!isSwarmError(error, "unavailable")) return refusalText(messageOf(error));
   const outcome = isStored
     ? "The managers have the request, and finish it."
     : "It is not known whether this was done.";
   return `${outcome} ${messageOf(error)}`;
+}
+
+/** Whether the page may be closed. Only an answer of the server proves that it has the request. */
+function leavingText({ isStored, hasBegun, step }: Run): string {
+  if (isStored) return "The managers finish this, even if you close this page.";
+  if (hasBegun) return "It goes on if you close this page, as long as your session lasts.";
+  return `${step ? "" : "Sending the request. "}Keep this page open.`;
 }
 
 /** What the action affects, with the manager's forecast once that has come. */
@@ -63,7 +72,7 @@ function useAffects(
       if (!asking.signal.aborted) setTold(lines);
     };
     forecast?.(pageApi(asking.signal), (name) => values[name] ?? "").then(tell, (error: unknown) =>
-      tell([`There is no forecast: ${messageOf(error)}`]),
+      tell([`There is no forecast: ${refusalText(messageOf(error))}`]),
     );
     return () => asking.abort();
   }, [forecast, values]);
@@ -96,7 +105,13 @@ export function ActionDialog(props: {
   useEffect(() => () => closing.abort(), [closing]);
   const { affects, isComplete } = useAffects(action, values);
   const isRunning = run.phase === "running";
-  const goesOn = run.isStored || run.hasBegun;
+  const goesOn = run.isStored || run.isResultKept;
+  const needsPage = isRunning && !run.isStored && !run.hasBegun;
+  useLayoutEffect(() => {
+    const ask = (event: Event): void => event.preventDefault();
+    if (needsPage) addEventListener("beforeunload", ask);
+    return () => removeEventListener("beforeunload", ask);
+  }, [needsPage]);
   const canClose = !isRunning || goesOn || action.isCancellable;
   // A question belongs to the screen on which it was asked.
   const [screen] = useState(location.hash);
@@ -114,7 +129,9 @@ export function ActionDialog(props: {
     const work: ActionWork = {
       api: changeApi(signal),
       operate: (call, options) =>
-        followOperation(call, work, options?.isStored ? () => note({ hasBegun: true }) : undefined),
+        followOperation(call, work, () =>
+          note({ hasBegun: true, isResultKept: options?.isStored }),
+        ),
       ownLabel,
       clock: browserClock,
       // A single user's retries need no jitter.
@@ -144,8 +161,10 @@ export function ActionDialog(props: {
     else note({ phase: "done", step: "", notes });
   };
   // Nobody deletes or stops something before the dialog has said what.
+  const isOffered = run.phase !== "done" && (!isComplete || action.hasPlan?.() !== false);
   const canSubmit =
     isLive &&
+    isOffered &&
     run.phase === "asking" &&
     wrong === "" &&
     (isComplete || (fields.length > 0 && !isDestructive));
@@ -181,9 +200,7 @@ export function ActionDialog(props: {
           {[run.step, ...(run.notes ?? [])].filter(Boolean).map((text) => (
             <p key={text}>{text}</p>
           ))}
-          {isRunning && run.isStored && (
-            <p>The managers finish this, even if you close this page.</p>
-          )}
+          {isRunning && <p>{leavingText(run)}</p>}
         </div>
         {run.next !== undefined && <Command text={run.next} />}
         {(wrong || run.error) && (
@@ -194,10 +211,10 @@ export function ActionDialog(props: {
         <footer>
           {canClose && (
             <button type="button" autofocus={isDestructive} onClick={onClose}>
-              {run.phase === "done" || goesOn ? "Close" : "Cancel"}
+              {!isOffered || goesOn ? "Close" : "Cancel"}
             </button>
           )}
-          {run.phase !== "done" && (
+          {isOffered && (
             <button
               type="submit"
               class={isDestructive ? "primary danger" : "primary"}

@@ -2,6 +2,7 @@
  * Decides which finding is only a consequence of which other. If that is uncertain, no cause is named, so both are
  * shown.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   hasFailed,
   isWanted,
@@ -36,7 +37,6 @@ export const OUTAGES: readonly FindingCode[] = [
 const WITHIN_SERVICE: Readonly<Record<string, readonly FindingCode[]>> = {
   "tasks-missing": ["update-paused"],
   "task-not-ready": ["tasks-failing", "update-paused"],
-  "update-rolled-back": ["tasks-failing"],
   "site-unanswered": ["tasks-failing", "update-paused"],
   "site-redirect-late": ["tasks-failing", "update-paused"],
   "site-handover": OUTAGES,
@@ -166,6 +166,20 @@ export function causesAmong(
   }
 
   /**
+   * Failing tasks explain a rollback only if they have the spec that was rolled back, and not the one that returned. If
+   * the update names no failed task, they must have failed before the rollback ended.
+   */
+  function ofRollback(finding: Finding, { UpdateStatus }: Service): Finding | undefined {
+    if (finding.Code !== "update-rolled-back") return undefined;
+    const failing = found(finding.Subject.ID, ["tasks-failing"]);
+    const [failed, last] = [shownBy(finding), failing && shownBy(failing)];
+    const isCause = failed
+      ? isDeepStrictEqual(failed.Spec, last?.Spec)
+      : Date.parse(last?.Status.Timestamp ?? "") <= Date.parse(UpdateStatus?.CompletedAt ?? "");
+    return isCause ? failing : undefined;
+  }
+
+  /**
    * Groups findings about left-behind volumes by their advice. Replicas that share a volume leave it together, and one
    * command resolves them all.
    */
@@ -191,6 +205,7 @@ export function causesAmong(
       ofNode(finding, service) ??
       ofDependency(finding, service) ??
       ofImage(finding) ??
+      ofRollback(finding, service) ??
       found(service.ID, WITHIN_SERVICE[Code] ?? [])
     );
   };

@@ -111,11 +111,30 @@ describe("what the dashboard shows is current, or visibly not", function () {
       const held = await page.evaluate<number>(
         "navigator.locks.query().then(({ held }) => held.length)",
       );
-      return held === 4 || undefined;
+      return held === 3 || undefined;
     });
     await button(page, "Apply").click();
     await page.getByRole("dialog").waitFor({ state: "hidden" });
     assert.equal(await replicas(), "2");
+  });
+
+  it("shows a change although slow reads take their connections, or says that it is behind", async () => {
+    const page = await open(ada, "services");
+    await isLive(page);
+    for (let count = 0; count < 4; count++) {
+      const tab = await ada.newPage();
+      await tab.route("**/v1/managers*", () => {});
+      await tab.goto(`${address}#/managers`);
+      await tab.locator("h1").waitFor();
+    }
+    const answer = Promise.withResolvers<void>();
+    await page.route("**/api/services?*", (route) => answer.promise.then(() => route.continue()));
+    await cluster.create("late", { script: "exec sleep 600" });
+    await page.getByText("behind", { exact: true }).waitFor();
+    answer.resolve();
+    await page.getByRole("link", { name: "late", exact: true }).first().waitFor();
+    await isLive(page);
+    await swarm("service rm late");
   });
 
   it("turns grey while its manager is frozen, and does not run an action afterwards", async () => {
@@ -144,9 +163,13 @@ describe("what the dashboard shows is current, or visibly not", function () {
     const logs = [await open(ada, "stacks/shop"), await open(ada, "services/shop_web")];
     const managers = await open(bob, "managers");
     await managers.getByText("3 of 3 managers answer").waitFor();
+    const overview = await open(bob, "");
+    await overview.getByText("1 more may fail").waitFor();
     await Promise.all(logs.map(assertLogGoesOn));
     await cluster.node("m2").stop("SIGKILL");
-    await managers.getByText(/Other managers: m1 \(.*\), m3 \(/).waitFor();
+    await managers.getByText(/Other managers: m1 \(https:.*:\d+\/dashboard\/\), m3 \(/).waitFor();
+    await overview.getByRole("list", { name: "Nodes" }).getByText("unknown").first().waitFor();
+    assert.equal(await overview.getByText(/^(ready|1 more may fail)$/).count(), 0);
     assert.equal(await managers.getByText("managers answer").count(), 0);
     for (const page of logs) {
       await page.getByText(/Not updated for [4-9] seconds/).waitFor();
