@@ -37,7 +37,7 @@ export function addTokenCommands(token: SwarmCommand, context: Context): void {
   const ls = token
     .command("ls")
     .alias("list")
-    .description("List valid tokens, invitations and logins");
+    .description("List unexpired tokens, invitations and logins");
   addFormatFlags(ls, "Only display IDs").action(async (flags: ListOptions) => {
     const all = await send(await apiOf(ls, context), "GET /skep/v1/tokens");
     out.write(

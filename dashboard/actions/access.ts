@@ -139,7 +139,7 @@ export function assignStack(
       ...[...owners].map((owner) =>
         owner
           ? `It belongs to team ${owner}, which loses it, with any open terminals and logs.`
-          : "It belongs to no team.",
+          : `${owners.size > 1 ? "Part of it" : "It"} belongs to no team.`,
       ),
       ...(teams.length === 0 ? ["There is no team yet. Create one on the Teams screen."] : []),
     ],
