@@ -77,7 +77,9 @@ describe("a member's operations on data", () => {
     const archive = fs.readFileSync(world.backupsOn("m1")[0]!);
     await restoreVolume({ ...work, overwrite: true }, world.modules, world.client(archive));
     const namesFor = async (team: string) =>
-      (await shownVolumes(as(team), ALL, signal)).volumes.map((one) => one.volume?.name).toSorted();
+      (await shownVolumes(as(team), ALL, signal)).volumes
+        .map((one) => one.volume?.name ?? "")
+        .toSorted();
     assert.match((await namesFor("blue")).join(), /^data,data\.skep-replaced-\w+$/);
     assert.deepEqual(await namesFor("red"), []);
   });

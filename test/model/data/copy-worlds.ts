@@ -10,6 +10,7 @@ import {
   noteGivenUp,
   noteIncoming,
   noteLocked,
+  noteReplaced,
   noteRestored,
   noteRestoredFor,
   noteSwitched,
@@ -271,6 +272,11 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
     },
   ],
   restore: [
+    (stage) => {
+      const { nodeId, volume } = stage.place(0);
+      const replaced = { ...volume, name: `${volume.name}.skep-replaced-20270101T000000Z` };
+      noteReplaced(stage.tx, { nodeId, volume: replaced }, "blue", () => "replaced");
+    },
     (stage) => noteRestored(stage.tx, stage.place(0), { dataId: "first", nowMs: 50 }),
     (stage) => noteRestoredFor(stage.tx, stage.place(0), { service: "shop_db", slot: 1 }, "shop"),
   ],
