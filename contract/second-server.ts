@@ -99,13 +99,18 @@ function replicatedStorage({ spec, before }: ServiceState): string | undefined {
   return added.find(({ source }) => isInComposeMode(spec) || isShare(spec, source))?.source;
 }
 
-const sharersOf = (spec: ServiceSpec | undefined): readonly string[] =>
+type Labelled = Pick<ServiceSpec, "Labels"> | undefined;
+
+const sharersOf = (spec: Labelled): readonly string[] =>
   (spec?.Labels?.[SHARES_DATA_LABEL] ?? "").split(",").filter(Boolean);
 
+/** Whether a user has allowed the service `name` to run servers on the files of `spec`. */
+export function sharesWith(spec: Labelled, name: string | undefined): boolean {
+  return sharersOf(spec).some((one) => one === "*" || one === name);
+}
+
 function allows({ spec, before, isRollback }: ServiceState, other: ServiceState): boolean {
-  return sharersOf(isRollback ? before : spec).some(
-    (one) => one === "*" || one === other.spec.Name,
-  );
+  return sharesWith(isRollback ? before : spec, other.spec.Name);
 }
 
 function secondServerOf(one: ServiceState, other: ServiceState, source: string): SecondServer {

@@ -11,6 +11,7 @@ import {
   type Task,
 } from "../proto/generated.ts";
 import { storageAt } from "./data/bind-sources.ts";
+import { oneServerFiles } from "./data/database-servers.ts";
 import { nodeFits } from "./constraint.ts";
 import { hasWaitPolicy, type DataContext } from "./data/volume-policy.ts";
 import { hasPassed } from "./pre-start.ts";
@@ -20,8 +21,8 @@ import {
   hostnameOf,
   isAvailable,
   isLost,
+  isOff,
   isOnNode,
-  isShuttingDown,
   isVacated,
   isWanted,
   serves,
@@ -211,7 +212,7 @@ export function isAbandoned(ctx: DataContext, { nodeId, spec }: Task): boolean {
 
 /**
  * The shared storage that only this task is meant to write to. Storage that several replicas mount at once is assumed
- * to support several writers, and is left out.
+ * to support several writers, and is left out, unless it has a database's files.
  */
 export function exclusiveShares(
   { service, volumes }: Pick<RuleContext, "service" | "volumes">,
@@ -225,7 +226,9 @@ export function exclusiveShares(
     service.spec.mode === "replicatedJob"
       ? Math.min(slotCount(service), service.spec.replicatedJob.maxConcurrent)
       : slotCount(service);
-  return atOnce <= 1 ? shared : shared.filter(isPerSlot);
+  if (atOnce <= 1) return shared;
+  const databases = oneServerFiles(task, service.spec).map(({ source }) => source);
+  return shared.filter((source) => isPerSlot(source) || databases.includes(source));
 }
 
 /** Whether the task's successor waits until a user confirms, with `swarm node evict`, that the task's machine is off. */
@@ -244,8 +247,7 @@ export function isSilentWriter(
   task: Task,
 ): boolean {
   const host = ctx.volumes.node(task.nodeId);
-  // An evicted node has no absence. A removed one, and one that has announced its shutdown, count as off too.
-  const isOnlySilent = isLost(host) && Boolean(host?.status?.absence) && !isShuttingDown(host);
+  const isOnlySilent = isLost(host) && !isOff(host);
   return isOnlySilent && isOnNode(task) && mayHaveStarted(task) && waitsForEviction(ctx, task);
 }
 

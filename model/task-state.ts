@@ -167,3 +167,8 @@ export function isSchedulable(node: Node | undefined): boolean {
 }
 
 export type NodeLookup = (id: string) => Node | undefined;
+
+/** Whether a lost node is known to be off: it was removed or evicted, and so has no absence, or has announced its shutdown. */
+export function isOff(node: Node | undefined): boolean {
+  return isLost(node) && (!node?.status?.absence || isShuttingDown(node));
+}

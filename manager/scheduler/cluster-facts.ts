@@ -1,5 +1,5 @@
 import { deleteFrom } from "../../lib/multimap.ts";
-import type { PathLookup } from "../../model/data/bind-sources.ts";
+import { storageAt, type PathLookup } from "../../model/data/bind-sources.ts";
 import { linkedServices } from "../../model/data/linked-services.ts";
 import { sharingOf, type Sharing } from "../../model/data/shared-data.ts";
 import { mustWait } from "../../model/data/volume-policy.ts";
@@ -43,6 +43,8 @@ export interface ClusterFacts extends PathLookup {
   readonly slotsAwaitedOn: (serviceId: string, nodeId: string) => Set<number>;
   readonly tasksOf: (serviceId: string) => Iterable<Task>;
   readonly sharing: (task: Task) => Sharing;
+  /** The sources of the task's writable mounts that are shared storage on that node. */
+  readonly sharesOn: (task: Task, nodeId: string) => readonly string[];
   readonly node: (id: string) => Node | undefined;
   readonly nodes: () => Iterable<Node>;
   readonly nodeCount: () => number;
@@ -69,6 +71,7 @@ export const NO_FACTS: ClusterFacts = {
   directory: () => undefined,
   tasksOf: () => [],
   sharing: () => ({ sources: [], separate: [] }),
+  sharesOn: () => [],
   node: () => undefined,
   nodes: () => [],
   nodeCount: () => 0,
@@ -103,6 +106,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     directory: data.directory,
     tasksOf: (serviceId) => store.view.task.by("service", serviceId),
     sharing: (task) => sharingOf(task, data),
+    sharesOn: (task, nodeId) => storageAt({ ...task, nodeId }, data).shared,
     node: (id) => store.view.node.get(id),
     nodes: () => store.view.node.all(),
     nodeCount: () => store.view.node.size,
@@ -142,6 +146,8 @@ function slotsAwaitedOn(view: StoreView, serviceId: string, nodeId: string): Set
 export interface VolumeUser {
   readonly nodeId: string;
   readonly readOnly: boolean;
+  /** Set for a database server. */
+  readonly slot?: number;
 }
 
 const NOBODY: ReadonlyMap<string, VolumeUser> = new Map();

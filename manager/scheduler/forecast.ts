@@ -12,7 +12,7 @@ import {
 } from "../../proto/generated.ts";
 import { schedulerOf, waitingForScheduler } from "./decision.ts";
 import { assign, GroupPass, type PlaceOptions } from "./group-pass.ts";
-import { groupKey, isActive, type NodeInfo } from "./node-info.ts";
+import { isDatabaseServer, groupKey, isActive, type NodeInfo } from "./node-info.ts";
 import type { NodeSet } from "./node-set.ts";
 import type { TimeSlicer } from "./time-slicer.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -97,10 +97,12 @@ async function placeAll(
   if (!first) return { placed, waiting: 0, explanation: "" };
   if (schedulerOf(first) !== "")
     return { placed, waiting: tasks.length, explanation: waitingForScheduler(first) };
-  const pass = new GroupPass(first, nodes, options);
+  let pass = new GroupPass(first, nodes, options);
   let waiting = 0;
   const victims: Task[] = [];
   for (const task of tasks) {
+    // The nodes that suit a database server depend on its slot.
+    if (task !== first && isDatabaseServer(task)) pass = new GroupPass(task, nodes, options);
     let placement = pass.place(task);
     if (!placement && waiting === 0 && mayPreempt) {
       victims.push(...(await makeRoom(task, pass, nodes, options.slicer)));

@@ -3,12 +3,13 @@ import { isLastChoice } from "../../model/conditions.ts";
 import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { reservationOf } from "../../model/reservation.ts";
 import { mayBeLinked } from "../../model/data/linked-services.ts";
-import { PlacementStrategy, type Task } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import { PlacementStrategy, TaskState, type Task } from "../../proto/generated.ts";
 import { nearServices, withAffinities } from "./affinities.ts";
 import { chooseVolumes } from "./cluster-mounts.ts";
 import { mayFollowReplicas } from "./filters/shared-data.ts";
 import { claimGeneric } from "./generic-resources.ts";
-import { groupKey, type NodeInfo } from "./node-info.ts";
+import { groupKey, isDatabaseServer, type NodeInfo } from "./node-info.ts";
 import type { NodeSet, Placement } from "./node-set.ts";
 import { Pipeline, type Explanation } from "./pipeline.ts";
 import { withPreferences } from "./preferences.ts";
@@ -39,7 +40,11 @@ export function assign(task: Task, info: NodeInfo): Placement {
   const wantsVolumes = clusterMounts(task).length > 0;
   const volumes = (wantsVolumes && chooseVolumes(task, info)) || task.volumes;
   const isOther = wantsGeneric || wantsVolumes;
-  const counted = isOther ? { ...task, assignedGenericResources: genericResources, volumes } : task;
+  const given = isOther ? { ...task, assignedGenericResources: genericResources, volumes } : task;
+  // A server has its files from now on, although the store still shows it as pending.
+  const counted = isDatabaseServer(task)
+    ? { ...given, status: make("TaskStatus", { state: TaskState.ASSIGNED }) }
+    : given;
   const place = info.tasks.length;
   info.add(counted);
   return { task, nodeId: info.id, info, counted, place, genericResources, volumes };

@@ -1,5 +1,6 @@
 import { isStoppingFirst, takesNoRoom } from "../../model/replacement-phase.ts";
 import { commonSourcesOf, mayShareData } from "../../model/data/shared-data.ts";
+import { commonDatabaseFiles } from "../../model/data/database-servers.ts";
 import { genericAmount, genericKind, reservationOf } from "../../model/reservation.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -22,7 +23,8 @@ export function volumeGroup(task: Task): string {
   const node = volumeNodeId === "" ? "" : `@${volumeNodeId}`;
   // Among replicas with separate copies, each may go only to its own.
   const isOwn = volumeSources(spec).some(isPerSlot) || (node === "" && mayShareData(task));
-  return isOwn ? `${node}#${slot}` : node;
+  // A database server keeps out those of other slots, but not its own successor.
+  return isOwn || isDatabaseServer(task) ? `${node}#${slot}` : node;
 }
 
 /** Key of a task's group, whose tasks are placed alike: `service/version`, and its {@link volumeGroup}. */
@@ -30,9 +32,19 @@ export function groupKey(task: Task): string {
   return `${task.serviceId}/${task.specVersion?.index ?? 0}${volumeGroup(task)}`;
 }
 
-/** Under this key, {@link VolumeUse} has the tasks of a service that mount a local volume or directory in common. */
+/** Under this key, {@link VolumeUse} has the tasks of a service that mount a local volume or directory, or serve a database, in common. */
 export function sharedKey({ serviceId }: Task, source: string): string {
   return `${serviceId}/${source}`;
+}
+
+/** Whether the task serves a database from files that other replicas of its service could use too. */
+export function isDatabaseServer(task: Task): boolean {
+  return commonDatabaseFiles(task).length > 0;
+}
+
+/** A task of a global service is counted on its node while it is pending, but must not keep others off its files yet. */
+function hasDatabaseFiles(task: Task): boolean {
+  return stateOf(task) >= TaskState.ASSIGNED && isDatabaseServer(task);
 }
 
 /** Whether a task uses resources of its node. It does so until it has really ended. */
@@ -225,11 +237,20 @@ export class NodeInfo {
       if (sign > 0) this.use.add(key, task.id, { nodeId: this.id, readOnly: false });
       else this.use.remove(key, task.id, this.id);
     }
+    if (hasDatabaseFiles(task)) this.#useDatabaseFiles(task, sign);
     if (!isActive(task)) return;
     // The successor of a task that stops first is placed as if that were gone, so an update keeps the spread.
     if (isStoppingFirst(task)) return add(this.#stoppingFirst, task.serviceId, sign);
     this.total += sign;
     this.#count(task, sign);
+  }
+
+  #useDatabaseFiles(task: Task, sign: 1 | -1): void {
+    const user = { nodeId: this.id, readOnly: false, slot: task.slot };
+    for (const { key } of commonDatabaseFiles(task)) {
+      if (sign > 0) this.use.add(sharedKey(task, key), task.id, user);
+      else this.use.remove(sharedKey(task, key), task.id, this.id);
+    }
   }
 
   #useVolumes(task: Task, sign: 1 | -1): void {
@@ -262,6 +283,7 @@ function weighsTheSame(before: Task, after: Task): boolean {
     before.endpoint === after.endpoint &&
     before.assignedGenericResources === after.assignedGenericResources &&
     before.volumes === after.volumes &&
+    hasDatabaseFiles(before) === hasDatabaseFiles(after) &&
     isStoppingFirst(before) === isStoppingFirst(after) &&
     before.desiredState <= TaskState.COMPLETE === after.desiredState <= TaskState.COMPLETE
   );

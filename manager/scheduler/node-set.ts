@@ -1,10 +1,17 @@
 import { commonSourcesOf } from "../../model/data/shared-data.ts";
 import type { Allotment } from "../../model/replacement-phase.ts";
 import { Interruption, type Node, type Task } from "../../proto/generated.ts";
+import { isOff } from "../../model/task-state.ts";
 import { versionOf } from "../store/table.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
 import { FAILURES_MAX } from "./failure-memory.ts";
-import { groupKey, holdsResources, NodeInfo, type LoadChange } from "./node-info.ts";
+import {
+  groupKey,
+  holdsResources,
+  isDatabaseServer,
+  NodeInfo,
+  type LoadChange,
+} from "./node-info.ts";
 
 export interface Placement extends Allotment {
   readonly task: Task;
@@ -72,6 +79,8 @@ export class NodeSet {
       before.status?.addr !== node.status?.addr ||
       before.role !== node.role;
     if (matters) this.#open(node.id, "node");
+    // The servers of a node that is known to be off no longer keep others off shared storage.
+    if (isOff(node) && !isOff(before) && known.tasks.some(isDatabaseServer)) this.openAll();
   }
 
   /** Records a change outside the node that may let waiting tasks fit on it. */
@@ -88,7 +97,8 @@ export class NodeSet {
     const info = this.#nodes.get(id);
     // The tasks of the removed node no longer use volumes.
     for (const task of info ? [...info.tasks] : [])
-      if (task.volumes.length + commonSourcesOf(task).length > 0) info?.remove(task);
+      if (task.volumes.length + commonSourcesOf(task).length > 0 || isDatabaseServer(task))
+        info?.remove(task);
     this.#nodes.delete(id);
     this.#openings.delete(id);
     this.#generation++;
@@ -99,7 +109,8 @@ export class NodeSet {
     if (old?.nodeId && old.nodeId !== task.nodeId) this.forget(old);
     if (task.nodeId) this.#note(task.nodeId, this.#nodes.get(task.nodeId)?.put(task, old));
     // A volume that becomes free may let a waiting task fit on any node.
-    if (task.volumes.length > 0 && !holdsResources(task)) this.openAll();
+    if (!holdsResources(task) && (task.volumes.length > 0 || isDatabaseServer(task)))
+      this.openAll();
   }
 
   /** Records that a placement has been written: `task` is now assigned. */
@@ -111,7 +122,9 @@ export class NodeSet {
 
   /** Removes a task from a node: the task is gone, or its placement was not written. */
   forget(task: Task, nodeId = task.nodeId): void {
-    if (nodeId) this.#note(nodeId, this.#nodes.get(nodeId)?.remove(task));
+    const change = this.#nodes.get(nodeId)?.remove(task);
+    this.#note(nodeId, change);
+    if (change === "freed" && isDatabaseServer(task)) this.openAll();
   }
 
   /** Records that a task failed on its node. A single stalled task is enough to prefer other nodes. */

@@ -1,3 +1,5 @@
+import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
+import { labelOf } from "../../model/owner.ts";
 import { waitsForDependency } from "../../model/replacement-phase.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
 import { swarmEncryption } from "../../model/overlay.ts";
@@ -65,7 +67,9 @@ class Scheduler implements Controller {
     } else if (kind === "service" && old) {
       const now = object.spec;
       const before = old.spec;
-      if (now?.priority !== before?.priority || now?.preemptible !== before?.preemptible)
+      const isRanked =
+        now?.priority !== before?.priority || now?.preemptible !== before?.preemptible;
+      if (isRanked || labelOf(now, SHARES_DATA_LABEL) !== labelOf(before, SHARES_DATA_LABEL))
         this.#placer.nodes.openAll();
       // The node has kept a place for the replica that was held.
       for (const { nodeId } of old.holds) this.#placer.nodes.open(nodeId);

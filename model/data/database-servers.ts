@@ -3,9 +3,10 @@ import { SIDECARS, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts
 import { DEPENDS_LABEL, SCHEDULE_LABEL, STOPPED_LABEL } from "../../contract/api/labels.ts";
 import type * as Docker from "../../contract/api/service-types.ts";
 import { serverFilesOf, type ServerFiles } from "../../contract/database-files.ts";
-import { databaseFilesOf } from "../../contract/database.ts";
+import { databaseFilesOf, PER_REPLICA } from "../../contract/database.ts";
 import { AUTOSCALE } from "../../contract/options/autoscale.ts";
 import { DEPENDENCIES } from "../../contract/options/values.ts";
+import { sharesWith } from "../../contract/second-server.ts";
 import { make } from "../../proto/codec.ts";
 import type { ContainerSpec, Service, ServiceSpec, Task, TaskSpec } from "../../proto/generated.ts";
 import { containersOf } from "../containers.ts";
@@ -65,4 +66,33 @@ export function databasesOfTask({
 /** Whether a container is the server of a known database, on storage with one name for all replicas. */
 export function servesDatabase({ spec }: Pick<Service, "spec">): boolean {
   return spec !== null && databaseFilesOf(serverSpecOf(spec)).length > 0;
+}
+
+type CommonFiles = ReturnType<typeof databaseFilesOf>;
+
+const NO_FILES: CommonFiles = [];
+const commonFiles = new WeakMap<TaskSpec, CommonFiles>();
+
+/** The files of the task's database servers that have the same name in the other replicas of its service. */
+export function commonDatabaseFiles({ spec: task }: Pick<Task, "spec">): CommonFiles {
+  if (!task) return NO_FILES;
+  return commonFiles.getOrInsertComputed(task, () =>
+    hasMounts(task)
+      ? databaseFilesOf(serverSpecOf(make("ServiceSpec", { task })), PER_REPLICA).filter(
+          // Replicas may get different cluster volumes of a group.
+          ({ source }) => !source.startsWith("group:"),
+        )
+      : NO_FILES,
+  );
+}
+
+/** The {@link commonDatabaseFiles} that only one replica may use at a time: all, unless the service's label allows more. */
+export function oneServerFiles(
+  task: Task,
+  spec: Pick<ServiceSpec, "annotations"> | null | undefined,
+): CommonFiles {
+  const files = commonDatabaseFiles(task);
+  if (files.length === 0) return files;
+  const { name, labels: Labels = {} } = spec?.annotations ?? {};
+  return sharesWith({ Labels }, name) ? NO_FILES : files;
 }

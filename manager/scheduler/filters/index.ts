@@ -1,6 +1,7 @@
 import { bindSourceFilter, linkedServiceFilter } from "./bind-sources.ts";
 import { conditionFilters } from "./conditions.ts";
 import { constraintFilter } from "./constraints.ts";
+import { databaseServerFilter } from "./database-servers.ts";
 import { deviceFilter } from "./devices.ts";
 import { fileNameFilter } from "./file-names.ts";
 import type { Filter } from "./filter.ts";
@@ -41,6 +42,7 @@ export const FILTERS: readonly Filter[] = [
   volumeFilter,
   stickyVolumeFilter,
   sharedDataFilter,
+  databaseServerFilter,
   forbiddenCopyFilter,
   outdatedCopyFilter,
   lockedCopyFilter,

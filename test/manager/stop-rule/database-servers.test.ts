@@ -1,16 +1,17 @@
 import assert from "node:assert/strict";
-import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
+import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import { checkServiceWrites } from "../../../manager/store/service-guards.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
   UpdateConfigFailureAction,
   UpdateStatusState,
+  type Mount,
   type ServiceSpec,
 } from "../../../proto/generated.ts";
 import { errorWith } from "../../assert-error.ts";
 import { aService } from "../../fakes/objects.ts";
-import { RuleCluster, taskWith, volume } from "./cluster.ts";
+import { bind, RuleCluster, taskWith, volume } from "./cluster.ts";
 
 function server(name: string, source = "rows", image = "postgres") {
   const mounts = [{ ...volume(source), target: "/var/lib/postgresql/data" }];
@@ -77,5 +78,92 @@ describe("two database servers with one volume", () => {
     raft.release();
     await second;
     assert.ok(store.view.service.get("a"));
+  });
+});
+
+describe("replicas of a database with one name for their files", () => {
+  let cluster: RuleCluster;
+  afterEach(() => cluster.harness.stop());
+
+  function replicas(mount: Mount, labels: Record<string, string> = {}) {
+    const mounts = [{ ...mount, target: "/var/lib/postgresql/data" }];
+    const container = make("ContainerSpec", { image: "postgres", mounts });
+    return { annotations: { name: "db", labels }, task: taskWith([], { container }) };
+  }
+
+  const label = (labels: Record<string, string>): Promise<void> =>
+    cluster.harness.respec("db", (spec) => ({ ...spec, annotations: { name: "db", labels } }));
+
+  async function openWithShare(): Promise<void> {
+    cluster = await RuleCluster.open(3, "wait");
+    await cluster.report("/mnt/db", "network", "network", "network");
+  }
+
+  it("run one server on a node, and the other says why it waits, until the label allows it", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    await cluster.add("db", 2, replicas(volume("rows")));
+    assert.deepEqual(cluster.nodes("db"), ["node1"]);
+    assert.match(cluster.waiting("db")?.status?.err ?? "", /another replica's database server/);
+    await cluster.crash(cluster.running("db")[0]!);
+    await cluster.pass(20);
+    assert.deepEqual(cluster.nodes("db"), ["node1"]);
+    await label({ [SHARES_DATA_LABEL]: "db" });
+    await cluster.pass(3);
+    assert.deepEqual(cluster.nodes("db"), ["node1", "node1"]);
+  });
+
+  it("all run if each has a node or a volume of its own", async () => {
+    cluster = await RuleCluster.open(2, "wait");
+    await cluster.add("db", 2, replicas(volume("rows")));
+    assert.deepEqual(cluster.nodes("db").toSorted(), ["node1", "node2"]);
+    const own = replicas(volume("own-{{.Task.Slot}}"));
+    await cluster.add("own", 4, { task: own.task });
+    assert.equal(cluster.running("own").length, 4);
+  });
+
+  it("do not meet on the node that is left", async () => {
+    cluster = await RuleCluster.open(2, "start-empty");
+    await cluster.add("db", 2, replicas(volume("rows")));
+    await cluster.down("node2", "evicted");
+    await cluster.pass(60);
+    assert.equal(cluster.nodes("db").filter((id) => id === "node1").length, 1);
+    assert.match(cluster.waiting("db")?.status?.err ?? "", /another replica's database server/);
+  });
+
+  it("keep running where they have met already", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    await cluster.add("db", 2, replicas(volume("rows"), { [SHARES_DATA_LABEL]: "db" }));
+    const before = cluster.running("db").map(({ id }) => id);
+    await label({});
+    await cluster.pass(60);
+    assert.deepEqual([before.length, cluster.running("db").map(({ id }) => id)], [2, before]);
+  });
+
+  for (const mode of ["replicated", "global"] as const)
+    it(`run one ${mode} server on a share that only the nodes report, also while its node is silent`, async () => {
+      await openWithShare();
+      const spec = replicas(bind("/mnt/db"));
+      await cluster.add("db", 3, mode === "global" ? { ...spec, mode, global: {} } : spec);
+      const [first = "", ...others] = cluster.nodes("db");
+      assert.deepEqual([first !== "", others], [true, []]);
+      const elsewhere = (): number => cluster.nodes("db").filter((id) => id !== first).length;
+      await cluster.down(first);
+      await cluster.pass(60);
+      assert.equal(elsewhere(), 0);
+      await cluster.down(first, "evicted");
+      await cluster.pass(20);
+      assert.equal(elsewhere(), 1);
+    });
+
+  it("keep the server when they are scaled to one", async () => {
+    await openWithShare();
+    await cluster.add("db", 3, replicas(bind("/mnt/db")));
+    const before = cluster.running("db");
+    await cluster.harness.respec(
+      "db",
+      (spec) => ({ ...spec, replicated: { replicas: 1 } }) as ServiceSpec,
+    );
+    await cluster.pass(10);
+    assert.deepEqual([cluster.running("db"), cluster.waiting("db")], [before, undefined]);
   });
 });

@@ -1,0 +1,52 @@
+/**
+ * Keeps a replica of a known database off the files that another replica of its service serves. The guard on specs
+ * (`contract/second-server.ts`) cannot know whether replicas will meet on a node, or that a node's volume is a share.
+ */
+import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import { oneServerFiles } from "../../../model/data/database-servers.ts";
+import { isOff } from "../../../model/task-state.ts";
+import type { Task } from "../../../proto/generated.ts";
+import { isDatabaseServer, sharedKey, type NodeInfo } from "../node-info.ts";
+import { nodes, type Filter } from "./filter.ts";
+
+/** The source on which the task would be a second server if it ran on that node; undefined if there is none. */
+function takenSource(task: Task, { id, facts, use }: NodeInfo): string | undefined {
+  const isShare = (source: string, nodeId: string): boolean =>
+    !source.includes(".Node.") && facts.sharesOn(task, nodeId).includes(source);
+  // The task of a forecast has the labels of a spec that is not stored yet.
+  if (oneServerFiles(task, { annotations: task.serviceAnnotations }).length === 0) return undefined;
+  return oneServerFiles(task, facts.serviceSpec(task.serviceId)).find(({ key, source }) =>
+    use
+      .of(sharedKey(task, key))
+      .values()
+      .some(({ slot, nodeId }) => {
+        // The stop rule orders the tasks of one slot.
+        if ((slot || nodeId) === (task.slot || id)) return false;
+        if (nodeId === id) return true;
+        // One node's report is enough: a file server has on its own disk what the others mount.
+        return !isOff(facts.node(nodeId)) && (isShare(source, id) || isShare(source, nodeId));
+      }),
+  )?.source;
+}
+
+export const databaseServerFilter: Filter = {
+  name: "database-server",
+  about: "node",
+  prepare: (task) =>
+    isDatabaseServer(task) ? (info) => takenSource(task, info) === undefined : undefined,
+  shortages(task, info) {
+    const source = takenSource(task, info);
+    if (source === undefined) return [];
+    const name = info.facts.serviceSpec(task.serviceId)?.annotations?.name ?? "";
+    return [
+      {
+        what: "database files",
+        needed: `${source} without another server`,
+        available: "in use by another replica",
+        change: `run one replica of ${name}, or give each its own files with {{.Task.Slot}} in the mount's source (if all may write at once, set the label ${SHARES_DATA_LABEL}=${name})`,
+        cost: 2,
+      },
+    ];
+  },
+  explain: (count) => `another replica's database server uses the same files on ${nodes(count)}`,
+};
