@@ -1,4 +1,5 @@
 import { hasRegistered, isLive } from "../../model/task-state.ts";
+import { nodeFits } from "../../model/constraint.ts";
 import { reportOn } from "../../model/data/bind-sources.ts";
 import { Locator, type ReplicaData } from "../../model/data/locator.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
@@ -36,11 +37,17 @@ export function directoriesOn(
   const present = new Set(
     [...view.task.by("node", nodeId)].filter(isLive).map((one) => one.serviceId),
   );
+  const node = view.node.get(nodeId);
+  // By its constraints, since a drain ends its task.
+  const isGlobalHere = ({ spec }: Service): boolean =>
+    spec?.mode === "global" &&
+    node !== undefined &&
+    nodeFits(node, spec.task?.placement?.constraints ?? []);
   const mounted = [...view.service.all()]
-    .filter(({ id, spec }) => spec?.mode === "global" || present.has(id))
+    .filter((service) => isGlobalHere(service) || present.has(service.id))
     .flatMap(({ spec }) => storageOf(spec?.task).directories);
   const known = new Set([...directories, ...mounted]);
-  const separate = view.node.get(nodeId)?.separateDirectories ?? [];
+  const separate = node?.separateDirectories ?? [];
   return { directories, separateDirectories: separate.filter((one) => !known.has(one)).toSorted() };
 }
 

@@ -119,6 +119,24 @@ describe("tasks with bind mounts", () => {
     );
   });
 
+  it("leave a record that counts on a node that a global service's constraints exclude", async () => {
+    cluster = await RuleCluster.open(2, "wait");
+    await cluster.report("/srv/data", "filled", "filled");
+    await cluster.add("old", 2, { task: taskWith([DATA]), mode: "global", global: {} });
+    await cluster.remove("old");
+    const placement = make("Placement", { constraints: ["node.id==node1"] });
+    await cluster.add("db", 1, {
+      task: taskWith([DATA], { placement }),
+      mode: "global",
+      global: {},
+    });
+    const { view } = cluster.harness.store;
+    assert.deepEqual(
+      ["node1", "node2"].map((id) => directoriesOn(view, id).separateDirectories),
+      [[], ["/srv/data"]],
+    );
+  });
+
   it("go to the nodes that have their sources, and anywhere if none has", async () => {
     cluster = await RuleCluster.open(3);
     await cluster.report("/srv/app.json", "missing", "filled", "filled");
