@@ -69,7 +69,7 @@ const VOTER_WAIT_MS = 10_000;
 const VOTER_LOOK_MS = 20;
 
 /** How often a node tries to start while its certificate is not valid by the machine's clock. */
-const DATE_RETRY_MS = 5_000;
+export const DATE_RETRY_MS = 5_000;
 
 /** For this long after a start, requests wait for the membership to resume instead of failing. */
 export const RESUME_WAIT_MS = 15_000;
@@ -177,12 +177,14 @@ export class LocalNode implements SwarmNode {
   /** Repeats `start` while it fails because of the date, since the clock may be corrected. Ends if the node leaves. */
   async #startOnceValid(start: (asker: AbortSignal) => Promise<void>): Promise<void> {
     const membership = this.#membership;
-    const { clock, log } = this.#modules;
+    const { clock, log, state } = this.#modules;
     for (;;)
       try {
         await sleep(clock, DATE_RETRY_MS, membership.life);
         if (membership.state !== "error" || membership.member) return;
         if (membership.isChanging) continue;
+        // A leave has failed midway, and may have deleted a part of the membership.
+        if (state.isLeaving) return;
         const started = start(membership.life);
         this.#resuming = started.catch(() => {}); // later changes only wait for its end
         await started;

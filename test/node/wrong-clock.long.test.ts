@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { mkdtemp, readFile, rename, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseIdentity } from "../../ca/identity.ts";
 import { createRoot, type SigningRoot } from "../../ca/root.ts";
 import { extension, signCertificate, subjectKeyId } from "../../ca/x509.ts";
 import type { Health } from "../../contract/api/skep-types.ts";
-import { systemClock, type Clock } from "../../lib/clock.ts";
+import { sleep, systemClock, type Clock } from "../../lib/clock.ts";
 import { element, issuerNamesOf, sequence, TAG } from "../../lib/der.ts";
 import { systemRandom } from "../../lib/random.ts";
+import { DATE_RETRY_MS } from "../../node/local-node.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { call } from "../../tools/demo/api.ts";
 import { ageCertificate, storedCluster } from "../fakes/aged-certificate.ts";
@@ -122,6 +123,20 @@ describe("a swarm that was made while the clock was two years ahead", () => {
     await rename(join(dir, "raft"), join(dir, "m", "raft"));
     clock = systemClock;
     await eventually("it has started", () => local().state === "active");
+  });
+
+  it("does not start that manager once it has begun to leave", async () => {
+    await start("m");
+    await api("m", "POST", "/swarm/init", AT_OWN_ADDRESS);
+    await stop("m");
+    await rename(join(dir, "m", "raft"), join(dir, "raft"));
+    let clock = AHEAD;
+    await start("m", { ...systemClock, now: () => clock.now() });
+    await rename(join(dir, "raft"), join(dir, "m", "raft"));
+    await writeFile(join(dir, "m", "leaving"), "");
+    clock = systemClock;
+    await sleep(systemClock, 1.5 * DATE_RETRY_MS, signal);
+    assert.equal(running.get("m")!.node.localState().state, "error");
   });
 
   it("names a root that is not valid yet, and takes a new node after the advised rotation", async () => {
