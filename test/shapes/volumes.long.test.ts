@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { SEED } from "../seed.ts";
 import { KINDS } from "./kinds.ts";
 import { Tally } from "./tally.ts";
+import { Oracle } from "./volumes/oracle.ts";
 
 const HISTORIES = Number(process.env["SKEP_HISTORIES"] ?? 24);
 
@@ -42,6 +43,20 @@ const PER_HUNDRED_MIN: Readonly<Record<string, number>> = {
   "volume rm of unused": 7,
   "volume rm refused": 10,
 };
+
+describe("the oracle of volumes", () => {
+  it("gives a replica no rows that others write on its former node after the user has chosen another copy", () => {
+    const oracle = new Oracle();
+    const write = (service: "db" | "side", nodeId: string, seen: number[]) =>
+      oracle.noteWrite({ service, slot: 1, nodeId, row: seen.at(-1)!, seen }, []).missing;
+    oracle.noteDeploy("db");
+    write("db", "w1", [1]);
+    oracle.noteChoice({ service: "db", slot: 1 }, "m1");
+    write("side", "w1", [1, 2]);
+    write("side", "m1", [1, 3]);
+    assert.deepEqual(write("db", "m1", [1, 4]), [3]);
+  });
+});
 
 describe("simulated histories of volumes", function () {
   // The limit only ends a hang. A history computes for about a second, and in the release tests gets a fraction of a core.

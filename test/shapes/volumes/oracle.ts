@@ -42,7 +42,7 @@ function listed(rows: readonly number[]): string {
   return rows.slice(0, NAMED_MAX).join(", ") + (rows.length > NAMED_MAX ? ", …" : "");
 }
 
-function nameOf({ service, slot }: Write): string {
+function nameOf({ service, slot }: Pick<Write, "service" | "slot">): string {
   return `${service}.${slot}`;
 }
 
@@ -66,7 +66,14 @@ export class Oracle {
   readonly #knownLost = new Set<string>();
   /** The last row before each service was deployed. */
   readonly #deployedAfter = new Map<string, number>();
+  /** The node whose copy the user has chosen for a replica, until the replica writes again. */
+  readonly #chosen = new Map<string, string>();
   #lastRow = 0;
+
+  /** The replica no longer shares what others write on other nodes, although it may start only later. */
+  noteChoice(replica: Pick<Write, "service" | "slot">, nodeId: string): void {
+    this.#chosen.set(nameOf(replica), nodeId);
+  }
 
   noteDeploy(service: ServiceName): void {
     this.#deployedAfter.set(service, this.#lastRow);
@@ -95,6 +102,9 @@ export class Oracle {
         .filter(({ nodeId }) => nodeId !== write.nodeId)
         .map((one) => this.#replicas.get(nameOf(one))),
     );
+    this.#chosen.delete(nameOf(write));
+    for (const [name, nodeId] of this.#chosen)
+      if (nodeId !== write.nodeId) apart.add(this.#replicas.get(name));
     for (const sharer of sharers)
       if (!apart.has(sharer) && lacking(sharer.rows).length === 0) sharer.rows.add(write.row);
     own.rows.add(write.row);

@@ -254,6 +254,9 @@ const choose: Step = async (history, choices) => {
     fault,
   );
   if (isDone || wasHit || text.includes("the copy is chosen")) history.keepOnly(node.id, volume);
+  // The choice is stored, but the command has not waited for the replica's start.
+  if (replica && !isDone && text.includes("is the current one"))
+    history.oracle.noteChoice(replica, node.id);
   if (isDone) history.tally.add("choose");
 };
 
