@@ -5952,6 +5952,22 @@ export const descriptor = JSON.parse(`{
         "clockSetBackAtMs": {
          "type": "int64",
          "id": 1690
+        },
+        "setBack": {
+         "type": "ClockStep",
+         "id": 1820
+        }
+       }
+      },
+      "ClockStep": {
+       "fields": {
+        "fromMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "toMs": {
+         "type": "int64",
+         "id": 2
         }
        }
       },
@@ -6843,6 +6859,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1672
+        },
+        "imageVolumesBeside": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1821
         },
         "owner": {
          "type": "string",

@@ -2888,6 +2888,13 @@ export interface BackupStatus {
   readonly isOverDefaultLimit: boolean;
   /** The latest attempt that found the last success dated in the future; 0 = none. */
   readonly clockSetBackAtMs: number;
+  /** The latest step back between the dates of two successes. */
+  readonly setBack: ClockStep | null;
+}
+
+export interface ClockStep {
+  readonly fromMs: number;
+  readonly toMs: number;
 }
 
 export interface BackupKeepers {
@@ -3179,7 +3186,7 @@ export interface Task {
   readonly imageVolumeUse: ImageVolumeUse;
   /** The volumes that its replica has had from its images. The node refuses the task if it would start without files that are in them. Not stored either. */
   readonly neededImageVolumes: readonly string[];
-  /** The targets of its mounts that its replica has written to. The node refuses the task if a new volume of its image would hide files there. Not stored either. */
+  /** The targets of its mounts that its replica has written to. The node refuses the task if a new volume of its image would hide files there. That of a sidecar follows its name, as in `proxy/data`. Not stored either. */
   readonly writtenMountTargets: readonly string[];
   /** Whether all image volumes of its replica on the node are needed, because its predecessor has not reported them. Not stored either. */
   readonly needsAllImageVolumes: boolean;
@@ -3276,6 +3283,8 @@ export interface VolumeCopy {
   readonly claims: readonly VolumeClaim[];
   /** The replicas that have claimed it ahead of their first start on it, as `SERVICE.SLOT`. Any other claim means earlier use. */
   readonly unstartedReplicas: readonly string[];
+  /** The image volumes that its replicas had at their last start on it. Any files of it that those cover were hidden already. */
+  readonly imageVolumesBeside: readonly string[];
   /** The stack, or otherwise the service, that used it first. */
   readonly owner: string;
   /** Lineage id, shared by all copies and backups derived from the same data. An empty new volume gets a new one. */
@@ -6773,6 +6782,7 @@ export interface Messages {
   PreStartStatus: PreStartStatus;
   SlotHold: SlotHold;
   BackupStatus: BackupStatus;
+  ClockStep: ClockStep;
   BackupKeepers: BackupKeepers;
   BackupDamage: BackupDamage;
   DamagedCopy: DamagedCopy;

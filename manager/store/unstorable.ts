@@ -24,6 +24,7 @@ const LEADERS_OWN: ReadonlySet<string> = new Set([
   "Service.formerSites",
   "Stack.formerSites",
   "VolumeCopy.unstartedReplicas",
+  "VolumeCopy.imageVolumesBeside",
 ]);
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */
