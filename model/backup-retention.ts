@@ -1,9 +1,16 @@
 /** The settings that say how long the backups of volumes are kept. */
+import { ID_PRECISION_MS } from "../contract/backup-id.ts";
 import { DEFAULTS } from "../contract/defaults.ts";
 import { CHANGE_GRACE_MS, keepsFewer } from "../contract/kept-backups.ts";
 import type { Counts } from "../lib/keep-by-age.ts";
 import { isAhead } from "../lib/schedule.ts";
-import type { Cluster, LoweredCounts, Service, VolumeBackup } from "../proto/generated.ts";
+import type {
+  ClockStep,
+  Cluster,
+  LoweredCounts,
+  Service,
+  VolumeBackup,
+} from "../proto/generated.ts";
 
 type Rule = VolumeBackup | null | undefined;
 
@@ -58,6 +65,28 @@ export function ruleChangedAtMs(
 export function clockSetBackAtMs({ backupStatus }: Service, nowMs: number): number {
   if (!backupStatus) return 0;
   return isAhead(backupStatus.madeAtMs, nowMs) ? nowMs : backupStatus.clockSetBackAtMs;
+}
+
+/** The `BackupStatus.setBack` to record when the service's last success gets the date `madeAtMs`. */
+export function setBackOf({ backupStatus }: Service, madeAtMs: number): ClockStep | null {
+  if (!backupStatus) return null;
+  const { madeAtMs: fromMs, setBack } = backupStatus;
+  return isAhead(fromMs, madeAtMs) ? { fromMs, toMs: madeAtMs } : setBack;
+}
+
+/**
+ * When a set with the date `atMs` was made at the earliest, supposing that the clock was behind after `step` and is right now.
+ * A set that this would date in the future is from before the step or after the correction, and keeps its date.
+ */
+export function correctedMs(
+  atMs: number,
+  step: ClockStep | null | undefined,
+  nowMs: number,
+): number {
+  if (!step || atMs <= step.toMs - ID_PRECISION_MS || atMs > step.fromMs - ID_PRECISION_MS)
+    return atMs;
+  const laterMs = atMs + step.fromMs - step.toMs + ID_PRECISION_MS;
+  return laterMs <= nowMs ? laterMs : atMs;
 }
 
 /**

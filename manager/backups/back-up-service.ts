@@ -9,7 +9,7 @@ import {
   SwarmError,
 } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
-import { clockSetBackAtMs, keptCountsOf } from "../../model/backup-retention.ts";
+import { clockSetBackAtMs, keptCountsOf, setBackOf } from "../../model/backup-retention.ts";
 import { DEFAULT_RULE } from "../../model/backup-schedule.ts";
 import { nameOf } from "../../model/owner.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
@@ -193,6 +193,7 @@ export async function backUpService(
       ...ofSets,
       failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
       clockSetBackAtMs: clockSetBackAtMs(now, clock.now()),
+      setBack: setBackOf(now, madeAtMs),
       keptCounts: keptCountsOf(now, rule, cluster, clock.now()),
       warning: withWarning(earlier?.warning ?? "", attempt.warning),
     };

@@ -8,6 +8,7 @@ import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
+import { correctedMs } from "../../model/backup-retention.ts";
 import { completeAmong, setOf, volumeOf } from "../../model/backup-sets.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -23,11 +24,11 @@ import { mayBeLastSound } from "./protected-sets.ts";
 import { hasEnded } from "./operation-table.ts";
 import { directoryOf, madeAtMs, newestFirst } from "./retention.ts";
 
-/** The last set of a removed service stays at least this long, however full the disk is. */
-const REMOVED_SERVICE_MS = 30 * 86_400_000;
-
 /** Half the interval of the default schedule. A set that is younger than this belongs to the current round of backups. */
 const ROUND_MS = 12 * 3_600_000;
+
+/** The advice has to fit into the error of a backup's status. */
+const ADVISED_SETS_MAX = 3;
 
 /** Estimates the space of `files`. A tree shares the files that it has not added with the next older one. */
 export function spaceOf(files: readonly StoredBackup[]): number {
@@ -56,20 +57,23 @@ function growthOf(set: readonly StoredBackup[], stored: readonly StoredBackup[])
   return growths.reduce((sum, bytes) => sum + bytes, 0);
 }
 
+function serviceOf(view: StoreView, { id }: StoredBackup): Service | undefined {
+  const [service] = view.service.named(parseBackupId(id)?.service ?? "");
+  return service;
+}
+
+/** Advice that names the sets of removed services among `files`, since only a user deletes their last ones; empty if there are none. */
+function removalAdvice(view: StoreView, files: readonly StoredBackup[]): string {
+  const removed = files.filter((file) => !serviceOf(view, file));
+  const sets = [...groupBy(removed, setOf)].toSorted(([, a], [, b]) => spaceOf(b) - spaceOf(a));
+  if (sets.length === 0) return "";
+  const largest = sets.slice(0, ADVISED_SETS_MAX).map(([id]) => id);
+  return `. Removed services have ${formatBytes(spaceOf(removed))} there. If you no longer need their data: swarm backup rm ${largest.join(" ")}`;
+}
+
 /** The earliest date that the service's latest sets can have. */
 function lastMadeMs(service: Service | undefined): number {
   return (service?.backupStatus?.madeAtMs || Infinity) - ID_PRECISION_MS;
-}
-
-/**
- * A lower bound of the current time: the latest timestamp of a set or a service from before the current round. It does
- * not jump when the clock is set forward.
- */
-function confirmedNowMs(view: StoreView, stored: readonly StoredBackup[], nowMs: number): number {
-  const created = [...view.service.all()].map(({ meta }) => meta?.createdAtMs ?? 0);
-  return [...stored.map(madeAtMs), ...created]
-    .filter((ms) => ms < nowMs - ROUND_MS)
-    .reduce((a, b) => Math.max(a, b), 0);
 }
 
 /** Whether the service has recorded the file's set as the latest of its replica. */
@@ -79,7 +83,7 @@ function isRecordedLatest(service: Service | undefined, file: StoredBackup): boo
   );
 }
 
-/** The sets of the default schedule among a node's files that may be evicted for a new one, the oldest first. */
+/** The sets of the default schedule among a node's files that may be evicted for a new one, the oldest first. The last set of a volume never is. */
 export function evictableSets(
   view: StoreView,
   stored: readonly StoredBackup[],
@@ -90,11 +94,9 @@ export function evictableSets(
   if (operations.some((one) => (one.restore || one.recovery) && !hasEnded(one))) return [];
   const sound = completeAmong(stored).filter(({ damage, isEmpty }) => !damage && !isEmpty);
   const soundByVolume = groupBy(sound, directoryOf);
-  const confirmedMs = confirmedNowMs(view, stored, nowMs);
   const mayGo = (file: StoredBackup): boolean => {
     if (!file.isUnasked) return false;
-    const [service] = view.service.named(parseBackupId(file.id)?.service ?? "");
-    if (!service && confirmedMs - madeAtMs(file) > REMOVED_SERVICE_MS) return true;
+    const service = serviceOf(view, file);
     if (service && mayBeLastSound(view, service, file, nowMs)) return false;
     // A set that is dated in the future can be replaced by one that was made since. Otherwise it could block backups for
     // years.
@@ -109,7 +111,10 @@ export function evictableSets(
       (madeAtMs(other) > madeAtMs(file) || (isAhead && madeAtMs(other) >= lastMadeMs(service)));
     return soundByVolume.get(directoryOf(file))?.some(isLater) ?? false;
   };
-  const sets = [...groupBy(newestFirst(stored, Infinity).toReversed(), setOf).values()];
+  const timeOf = (file: StoredBackup): number =>
+    correctedMs(madeAtMs(file), serviceOf(view, file)?.backupStatus?.setBack, nowMs);
+  const oldestFirst = stored.toSorted((a, b) => timeOf(a) - timeOf(b));
+  const sets = [...groupBy(oldestFirst, setOf).values()];
   // A set is evictable if newer backups replace all its non-empty volumes, and at least one volume.
   const isReplaced = (set: readonly StoredBackup[]): boolean =>
     set.some(mayGo) && set.every((file) => mayGo(file) || file.isEmpty);
@@ -149,7 +154,7 @@ export async function makeRoomInShare(
   const evictable = mayEvict ? evictableSets(store.view, stored, clock.now()) : [];
   if (!(await fitsWithout(evictable.flat()))) {
     const text = `volume ${set.map(volumeOf).join(", ")} does not fit on node ${nodes.nameOf(node.id)}: it needs ${formatBytes(growth)} beside ${formatBytes(spaceOf(own))} of other default backups, which may take only half of the free disk. Free some space there, or set a schedule, whose backups may take more`;
-    throw new SwarmError("exhausted", text);
+    throw new SwarmError("exhausted", text + removalAdvice(store.view, own));
   }
   let count = 1;
   while (count < evictable.length && !(await fitsWithout(evictable.slice(0, count).flat())))

@@ -6,7 +6,12 @@
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { CHANGE_GRACE_MS } from "../../contract/kept-backups.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { clockSetBackAtMs, countsOf, ruleChangedAtMs } from "../../model/backup-retention.ts";
+import {
+  clockSetBackAtMs,
+  correctedMs,
+  countsOf,
+  ruleChangedAtMs,
+} from "../../model/backup-retention.ts";
 import { DEFAULT_RULE } from "../../model/backup-schedule.ts";
 import { completeAmong, setOf, volumeOf } from "../../model/backup-sets.ts";
 import { hasLostData } from "../../model/data/copy-state.ts";
@@ -16,7 +21,13 @@ import {
   volumeKey,
   type Replica,
 } from "../../model/data/volume-copies.ts";
-import type { Service, StoredBackup, VolumeBackup, VolumeCopy } from "../../proto/generated.ts";
+import type {
+  ClockStep,
+  Service,
+  StoredBackup,
+  VolumeBackup,
+  VolumeCopy,
+} from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { mayBeLastSound } from "./protected-sets.ts";
 import { retainedSets, type Dated, type Policy } from "./retained-sets.ts";
@@ -60,6 +71,8 @@ export interface Retention extends Policy {
   readonly isKept?: (file: StoredBackup) => boolean;
   /** Dates beyond this are wrong; see {@link latestPlausibleMs}. @default `nowMs` */
   readonly latestMs?: number;
+  /** Sets from after this step may be newer than their dates. @default none */
+  readonly setBack?: ClockStep | null | undefined;
 }
 
 /** The retention of a service with this rule, when `made` is its latest set. */
@@ -92,7 +105,8 @@ export function retentionOf(
     (isJustSetBack && madeAtMs(file) > nowMs) ||
     mayBeLastSound(view, service, file, nowMs);
   const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
-  return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster, nowMs), made, lostOn, isKept };
+  const changedAtMs = ruleChangedAtMs(service, cluster, nowMs);
+  return { ...policy, changedAtMs, made, lostOn, isKept, setBack: service.backupStatus?.setBack };
 }
 
 /** The directory part of a backup's ID, `SERVICE.SLOT/VOLUME`. */
@@ -128,6 +142,24 @@ function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
 }
 
 /**
+ * Like {@link retainedSets}, whose first set stays first. After a step back, nobody knows whether the clock was right before
+ * or after it, so a set stays if it does in either case.
+ */
+function retainedByEitherClock(
+  sets: readonly Dated[],
+  retention: Retention,
+): ReadonlyMap<string, string> {
+  const { setBack, nowMs } = retention;
+  const [made, ...others] = sets;
+  const kept = retainedSets(sets, retention);
+  if (!made || !setBack || nowMs < setBack.fromMs) return kept;
+  const corrected = others
+    .map((one) => ({ ...one, atMs: correctedMs(one.atMs, setBack, nowMs) }))
+    .toSorted((a, b) => b.atMs - a.atMs);
+  return new Map([...retainedSets([made, ...corrected], retention), ...kept]);
+}
+
+/**
  * The backups of the same replica, volume and lineage as the new backup `made`, each with the reason why it is
  * retained, or "" if it expires.
  */
@@ -146,7 +178,7 @@ function judgeVolume(
   );
   // The new one comes first whatever the dates say, since clocks can be wrong.
   const keptAmong = (files: readonly StoredBackup[]): ReadonlyMap<string, string> =>
-    retainedSets(datedAmong([made, ...files]), retention);
+    retainedByEitherClock(datedAmong([made, ...files]), retention);
   // Count twice, with and without damaged backups: a damaged one displaces no sound one, but stays for its usual time,
   // since most of its files are usable.
   const kept = new Map([...keptAmong(own.filter(({ damage }) => !damage)), ...keptAmong(own)]);

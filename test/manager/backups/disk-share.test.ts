@@ -80,20 +80,16 @@ describe("the share of the disk for default backups", () => {
     assert.equal(stored.length, 4);
   });
 
-  it("deletes the last set of a removed service only for room, and after 30 days", async () => {
-    const all = [set("old", 32), set("recent", 29), set("db", 1)];
+  it("keeps the last set of a removed service however old it looks, and names it", async () => {
+    const all = [set("old", 367), set("old", 366), set("db", 1)];
     stored = [...all];
-    await makeRoom(80);
-    assert.deepEqual(stored, all);
     await makeRoom(60);
     assert.deepEqual(stored, all.slice(1));
-    await assert.rejects(makeRoom(59), { code: "exhausted" });
-  });
-
-  it("keeps that set when only a step of the clock makes it old", async () => {
-    stored = [set("old", 367), set("db", 366), set("wiki", 0)];
-    await assert.rejects(makeRoom(79), { code: "exhausted" });
-    assert.equal(stored.length, 3);
+    await assert.rejects(makeRoom(59), {
+      code: "exhausted",
+      message: new RegExp(`swarm backup rm ${all[1]!.id}`),
+    });
+    assert.deepEqual(stored, all.slice(1));
   });
 
   it("counts the files that trees share once", () => {

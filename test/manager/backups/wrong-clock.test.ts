@@ -6,8 +6,9 @@ import { expiredCopies } from "../../../manager/backups/offsite/plan.ts";
 import { expired, madeAtMs, retentionOf } from "../../../manager/backups/retention.ts";
 import { ruleOf } from "../../../manager/store/backup-coverage.ts";
 import { Tables, type StoreView } from "../../../manager/store/tables.ts";
+import { setBackOf } from "../../../model/backup-retention.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
-import type { Service, StoredBackup } from "../../../proto/generated.ts";
+import type { BackupStatus, Service, StoredBackup } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 
 const range = (first: number, last: number): number[] =>
@@ -29,14 +30,15 @@ function swarm(
   {
     spec,
     clockSetBackAtMs = 0,
-  }: { spec?: Fields<Service["spec"] & object>; clockSetBackAtMs?: number } = {},
+    setBack = null,
+  }: { spec?: Fields<Service["spec"] & object> } & Fields<BackupStatus> = {},
 ): StoreView {
   const tables = new Tables();
   const createdAtMs = createdDay * DAY_MS;
   const cluster = { id: "c", spec: make("ClusterSpec"), backupScheduleSetAtMs: createdAtMs };
   tables.load("cluster", make("Cluster", cluster));
   const keepers = { 1: make("BackupKeepers", { backupId: on(latestDay).id }) };
-  const status = { madeAtMs: latestDay * DAY_MS, keepers, clockSetBackAtMs };
+  const status = { madeAtMs: latestDay * DAY_MS, keepers, clockSetBackAtMs, setBack };
   tables.load("service", {
     ...aService("db", { spec: spec ?? {} }),
     meta: make("Meta", { createdAtMs }),
@@ -78,6 +80,18 @@ describe("backups after a clock was wrong", () => {
       evictableSets(swarm(1, 5), files, 100 * DAY_MS).flatMap(days);
     assert.deepEqual(evicted(on(5), on(89), on(90)), [89]);
     assert.deepEqual(evicted(on(5), on(90), on(100)), [5, 90]);
+  });
+
+  it("count the sets of a clock that was behind as the latest ones after its correction", () => {
+    const spec = { volumeBackup: make("VolumeBackup", { cron: "0 0 * * *", keep: 3 }) };
+    // After day 100, the clock showed the days 10 to 14.
+    const setBack = setBackOf(swarm(1, 100).service.resolve("db"), 10 * DAY_MS);
+    const files = [...range(10, 14), 98, 99, 100].map((day) => on(day));
+    assert.deepEqual(dropped(swarm(1, 106, { spec, setBack }), files, 106), [10, 11, 12, 98]);
+    const later = [13, 14, 106, 107].map((day) => on(day));
+    assert.deepEqual(dropped(swarm(1, 108, { spec, setBack }), later, 108), [13, 14]);
+    const evicted = evictableSets(swarm(1, 106, { setBack }), [...files, on(106)], 106 * DAY_MS);
+    assert.deepEqual(evicted.flatMap(days), [98, 99, 100, ...range(10, 14)]);
   });
 
   it("give up a set from the future for room, but last, and only once another has been made", () => {
