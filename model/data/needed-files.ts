@@ -2,7 +2,9 @@
  * Tells a node which of a replica's files its next task must still see. A new image may declare other volumes, and so
  * hide or drop them. The leader decides, because only it knows which files a user has given up on purpose.
  */
-import { containersOf, imagesOf } from "../containers.ts";
+import { cleanPath } from "../../contract/bind-mount.ts";
+import { replicaInName } from "../../contract/image-volume.ts";
+import { containersOf, extrasOf, imagesOf } from "../containers.ts";
 import { lastStarted } from "./image-data.ts";
 import {
   imageOwnerOf,
@@ -17,7 +19,13 @@ import { hasStarted } from "./volume-use.ts";
 import { oneOffName } from "../one-off-name.ts";
 import { nameOf } from "../owner.ts";
 import { hasEnded } from "../task-state.ts";
-import { MountType, UpdateStatusState, type Mount, type Task } from "../../proto/generated.ts";
+import {
+  MountType,
+  UpdateStatusState,
+  type Mount,
+  type Task,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
 
 type Context = Pick<DataContext, "service" | "cluster" | "volumes">;
 type Needs = Pick<Task, "neededImageVolumes" | "writtenMountTargets" | "needsAllImageVolumes">;
@@ -32,27 +40,49 @@ function haveSameImages(a: Task, b: Task): boolean {
   return imagesOf(a.spec).join() === imagesOf(b.spec).join();
 }
 
-function mountsOf({ spec }: Task): readonly Mount[] {
-  return containersOf(spec).flatMap(({ mounts }) => mounts);
+/** A mount with the name of its container, which is empty for the main one. */
+type ContainerMount = Mount & { readonly container: string };
+
+function mountsOf({ spec }: Task): readonly ContainerMount[] {
+  const [main] = containersOf(spec);
+  return [{ name: "", container: main }, ...extrasOf(spec)].flatMap(
+    ({ name, container }) => container?.mounts.map((one) => ({ ...one, container: name })) ?? [],
+  );
+}
+
+/** The mount's entry in `Task.writtenMountTargets`. */
+function writtenTargetOf({ container, target }: ContainerMount): string {
+  return container + cleanPath(`/${target}`);
+}
+
+/** The records of the named volumes that the replica has claimed on the task's node. */
+function claimedCopies(task: Task, replica: Replica, { volumes }: Context): readonly VolumeCopy[] {
+  return [...volumes.claimedBy(replica)].filter(({ nodeId }) => nodeId === task.nodeId);
+}
+
+/** The replica's image volumes at its last start on these copies. A user may have removed them since, to renew them. */
+function imageVolumesBeside(
+  copies: readonly VolumeCopy[],
+  imageReplica: string,
+): readonly string[] {
+  const names = copies.flatMap((copy) => copy.imageVolumesBeside);
+  return names.filter((name) => replicaInName(name) === imageReplica);
 }
 
 /**
  * The targets of the named volumes that the task's replica has run on, also in a service that was removed since. A claim ahead
  * of the first start does not count: the engine fills a new volume from the image, also below the image's own volumes.
  */
-function claimedTargets(task: Task, replica: Replica, { volumes }: Context): readonly string[] {
+function claimedTargets(task: Task, replica: Replica, context: Context): readonly string[] {
   const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
   if (named.length === 0) return [];
-  const node = nodeScopeOf(volumes.node(task.nodeId));
-  const claimed = [...volumes.claimedBy(replica)]
-    .filter(
-      (copy) =>
-        copy.nodeId === task.nodeId && !copy.unstartedReplicas.includes(replicaKey(replica)),
-    )
+  const node = nodeScopeOf(context.volumes.node(task.nodeId));
+  const claimed = claimedCopies(task, replica, context)
+    .filter((copy) => !copy.unstartedReplicas.includes(replicaKey(replica)))
     .map(({ name }) => name);
   return named
     .filter(({ source }) => claimed.includes(volumeAt(source, task, node).name))
-    .map(({ target }) => target);
+    .map(writtenTargetOf);
 }
 
 /**
@@ -61,11 +91,15 @@ function claimedTargets(task: Task, replica: Replica, { volumes }: Context): rea
  */
 function commonTargets(task: Task, last: Task): readonly string[] {
   const [now, before] = [mountsOf(task), mountsOf(last)];
-  const common = before.filter(({ source, target }) =>
-    now.some((one) => one.source === source && one.target === target),
-  );
-  if (common.length === before.length && haveSameImages(task, last)) return [];
-  return common.map(({ target }) => target);
+  const isSame = (a: Mount, b: Mount): boolean => a.source === b.source && a.target === b.target;
+  const isIn = (mounts: readonly ContainerMount[], one: ContainerMount): boolean =>
+    mounts.some((other) => isSame(one, other) && other.container === one.container);
+  const gone = before.filter((one) => !isIn(now, one));
+  if (gone.length === 0 && haveSameImages(task, last)) return [];
+  // An added container has seen no files there, unless it takes the mount over, as a renamed sidecar does.
+  return now
+    .filter((one) => isIn(before, one) || gone.some((other) => isSame(one, other)))
+    .map(writtenTargetOf);
 }
 
 /** The task of `swarm compose run` has anonymous volumes, but must see in its service's named ones what a replica sees there. */
@@ -79,11 +113,12 @@ function neededByRun(task: Task, context: Context): Needs {
   if (!replica) return NOTHING;
   const original = volumes.service(replica.service);
   const owner = original ? imageOwnerOf(original) : replica.service;
+  const imageReplica = `${owner}.${replica.slot}`;
+  const recorded = [...volumes.imageCopies(imageReplica)].map(({ name }) => name);
+  const beside = imageVolumesBeside(claimedCopies(task, replica, context), imageReplica);
   return {
     ...NOTHING,
-    neededImageVolumes: [...volumes.imageCopies(`${owner}.${replica.slot}`)].map(
-      ({ name }) => name,
-    ),
+    neededImageVolumes: [...new Set([...recorded, ...beside])],
     writtenMountTargets: claimedTargets(task, replica, context),
   };
 }
@@ -108,15 +143,18 @@ export function neededFiles(task: Task, tasks: readonly Task[], context: Context
   const last = lastStarted(tasks.filter(({ status }) => status?.container));
   // No task has run, so all recorded volumes count. That includes a rollback, since the earlier spec may never have run
   // either.
-  if (!last)
+  if (!last) {
+    const copies = claimedCopies(task, replicaOfTask(task), context);
+    const beside = imageVolumesBeside(copies, imageReplicaOf(task));
     return {
-      neededImageVolumes: recorded,
+      neededImageVolumes: [...new Set([...recorded, ...beside])],
       writtenMountTargets: claimedTargets(task, replicaOfTask(task), context),
       // The node may have started a predecessor while it was cut off, whose volumes are not recorded yet.
       needsAllImageVolumes: tasks.some(
         (one) => one.id !== task.id && one.nodeId === task.nodeId && !hasEnded(one),
       ),
     };
+  }
   const state = service.updateStatus?.state;
   const isRollback =
     state === UpdateStatusState.ROLLBACK_STARTED || state === UpdateStatusState.ROLLBACK_PAUSED;

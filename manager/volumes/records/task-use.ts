@@ -1,5 +1,6 @@
 /** How a task's life cycle changes the records of its local volumes. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { replicaInName } from "../../../contract/image-volume.ts";
 import {
   claimedAhead,
   isDeleted,
@@ -30,9 +31,17 @@ import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/data/volu
 import { TaskState, VolumeUse, type Task, type VolumeCopy } from "../../../proto/generated.ts";
 import { tasksInSlot } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment, PlacedVolume } from "./copy-draft.ts";
-import { changedImageVolumes, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
+import {
+  changedImageVolumes,
+  imageReplicaOf,
+  imageVolumesOf,
+  unrecordedImageVolumes,
+} from "../../../model/data/image-volumes.ts";
 import { noteImageVolumes } from "./image-volume-use.ts";
 import { unrecordedFileVolumes } from "../../../model/data/file-volumes.ts";
+
+/** The limit of `VolumeCopy.imageVolumesBeside`. A volume that is left out counts as new once it was removed. */
+const BESIDE_MAX = 64;
 
 class MountUse {
   readonly #task: Task;
@@ -81,6 +90,25 @@ class MountUse {
     for (const other of this.#elsewhere().filter((one) => isUsedBy(one, this.#replica)))
       this.#draft.put(leftBy(other, this.#replica));
     this.#draft.put({ ...usedBy(filled, this.#replica), lastUsedAtMs: this.#moment.nowMs });
+  }
+
+  /** Records the image volumes that the replica runs with, since their own records end when a user removes them. */
+  noteImageVolumesBeside(): void {
+    const task = this.#task;
+    const copy = this.#draft.get(this.#placed);
+    const isRefused = task.status?.neverRan === true;
+    if (!copy || (!isRefused && (!hasStarted(task) || this.#hasStartedSince()))) return;
+    const own = imageVolumesOf(task);
+    // The node may refuse a task that was starting. Its volumes have hidden nothing, and must not pass the next check.
+    const all = isRefused
+      ? copy.imageVolumesBeside.filter((name) => !own.includes(name))
+      : [
+          ...copy.imageVolumesBeside.filter((name) => replicaInName(name) !== imageReplicaOf(task)),
+          ...own,
+        ];
+    const names = all.toSorted().slice(0, BESIDE_MAX);
+    if (names.join() !== copy.imageVolumesBeside.join())
+      this.#draft.put({ ...copy, imageVolumesBeside: names });
   }
 
   get #isOneOff(): boolean {
@@ -241,6 +269,9 @@ export function noteUse(task: Task, draft: CopyDraft, moment: Moment): Task {
   const volumeUse = volumeUseOf(task);
   for (const source of task.volumeUse < volumeUse ? volumeSources(task.spec) : [])
     new MountUse(task, source, draft, moment).note(volumeUse);
+  const isNews = task.volumeUse < volumeUse || unrecordedImageVolumes(task).length > 0;
+  for (const source of isNews ? volumeSources(task.spec) : [])
+    new MountUse(task, source, draft, moment).noteImageVolumesBeside();
   const files = unrecordedFileVolumes(task);
   for (const name of files) new MountUse(task, name, draft, moment).noteChangedFile();
   const recordedImageVolumes = [...task.recordedImageVolumes, ...files];

@@ -697,6 +697,57 @@ describe("a volume that only the image declares", () => {
     assert.deepEqual([...told], ["/app"]);
   });
 
+  describe("inside a named volume", () => {
+    const mounts = [make("Mount", { type: MountType.VOLUME, source: "code", target: "/app" })];
+    const withCode = (): Service => {
+      const service = serviceOf("shop_db");
+      return { ...service, spec: withContainer(service, { image: "db:1", mounts }) };
+    };
+
+    /** From now on, collects that field of the tasks that are sent to node2 before they start. */
+    function told(field: "writtenMountTargets" | "neededImageVolumes"): ReadonlySet<string> {
+      const { store } = cluster.harness;
+      const all = new Set<string>();
+      store.onCommit(() => {
+        for (const { assignment } of new AssignmentSet("node2").complete(store.view).changes)
+          if (assignment?.item === "task" && !assignment.task.status?.container)
+            for (const one of assignment.task[field]) all.add(one);
+      });
+      return all;
+    }
+
+    for (const [what, before, expected] of [
+      ["is not checked for a sidecar that is added", [], ["/app"]],
+      ["is checked for a sidecar that is renamed", ["old"], ["/app", "side/app"]],
+    ] as const)
+      it(what, async () => {
+        const container = make("ContainerSpec", { image: "side:1", mounts });
+        const withSidecars = (names: readonly string[]): ServiceSpec => {
+          const { spec } = withCode();
+          const sidecars = names.map((name) => make("ExtraContainer", { name, container }));
+          return { ...spec, task: { ...spec?.task, sidecars } } as ServiceSpec;
+        };
+        await start({ ...withCode(), spec: withSidecars(before) });
+        const targets = told("writtenMountTargets");
+        await cluster.harness.respec("shop_db", () => withSidecars(["side"]));
+        await pass();
+        assert.deepEqual([...targets], expected);
+      });
+
+    it("does not count as new after a user has removed it", async () => {
+      await start(withCode());
+      await scale(0);
+      await cluster.harness.store.update((tx) => {
+        for (const task of tx.view.task.by("service", "shop_db")) tx.remove("task", task);
+        for (const copy of tx.view.volumeCopy.all())
+          if (copy.name === VOLUME) tx.remove("volumeCopy", copy);
+      });
+      const names = told("neededImageVolumes");
+      await scale(1);
+      assert.deepEqual([...names], [VOLUME]);
+    });
+  });
+
   it("stays with each of several replicas in an update", async () => {
     await cluster.harness.add(serviceOf("shop_db", {}, 3));
     await pass();

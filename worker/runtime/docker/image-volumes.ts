@@ -271,7 +271,9 @@ export class ImageVolumes {
     own: readonly MountSettings[],
     signal: AbortSignal,
   ): Promise<WrittenMount[]> {
-    const targets = this.#task.writtenMountTargets.map(cleaned);
+    const targets = this.#task.writtenMountTargets
+      .filter((one) => one.startsWith(`${this.#container}/`))
+      .map((one) => cleaned(one.slice(this.#container.length)));
     const mounts: WrittenMount[] = [];
     for (const { Type: type, Source: source, Target, ReadOnly, VolumeOptions } of own) {
       const target = cleaned(Target);
