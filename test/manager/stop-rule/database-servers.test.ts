@@ -155,6 +155,25 @@ describe("replicas of a database with one name for their files", () => {
       assert.equal(elsewhere(), 1);
     });
 
+  for (const [what, labels, count] of [
+    ["waits", {}, 1],
+    ["runs already", { [SHARES_DATA_LABEL]: "db" }, 2],
+  ] as const)
+    it(`pause an update with the reason, and stop no server, while the second one ${what}`, async () => {
+      cluster = await RuleCluster.open(1, "wait");
+      await cluster.add("db", 2, replicas(volume("rows"), labels));
+      await label({});
+      const counts = new Set<number>();
+      cluster.harness.store.onCommit(() => void counts.add(cluster.running("db").length));
+      await cluster.deploy("db", "postgres:18");
+      await cluster.pass(900);
+      assert.deepEqual([...counts], [count]);
+      assert.match(
+        cluster.status("db")?.message ?? "",
+        /^update paused .*another replica's database server/,
+      );
+    });
+
   it("keep the server when they are scaled to one", async () => {
     await openWithShare();
     await cluster.add("db", 3, replicas(bind("/mnt/db")));
