@@ -8,6 +8,7 @@ import type {
   Service,
   SetLabelRequest,
 } from "../../proto/generated.ts";
+import { chargeAssignment } from "../store/quota.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
 import { withRevisionLabel } from "./revisions.ts";
@@ -26,7 +27,10 @@ function setLabel(tx: Transaction, { objects, key, value, seen }: SetLabelReques
       );
   };
   for (const service of services) mustBeSeen("service", service);
-  if (key === TEAM_LABEL) giveVolumes(tx, services, value);
+  if (key === TEAM_LABEL) {
+    chargeAssignment(tx, services, value);
+    giveVolumes(tx, services, value);
+  }
   for (const { kind, ref } of objects) {
     if (kind === "service") {
       const service = tx.view.service.resolve(ref);

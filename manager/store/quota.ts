@@ -7,10 +7,11 @@ import {
   type QuotaResource,
 } from "../../contract/api/quotas.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
-import type { ServiceSpec, Team } from "../../proto/generated.ts";
+import type { Service, ServiceSpec, Team } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
-import { ownerOf } from "../../model/owner.ts";
+import { ownerOf, withLabel } from "../../model/owner.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
 
 export type Amounts = Record<QuotaResource, number>;
 
@@ -156,5 +157,22 @@ export function chargeQuota(
 ): void {
   const team = limitedTeam(view, spec);
   if (team && planQuota(view, spec, stored, usages).some(({ Added }) => Added > 0))
+    tx.update("team", { ...team, charges: team.charges + 1 });
+}
+
+/** Like {@link chargeQuota}, for stored services that are given to the team `name` together. */
+export function chargeAssignment(
+  tx: Transaction,
+  services: readonly Service[],
+  name: string,
+): void {
+  const { view } = tx;
+  const usages: Usages = new Map();
+  const changes = services.flatMap(({ spec, stepOf }) =>
+    spec && stepOf === "" ? planQuota(view, withLabel(spec, TEAM_LABEL, name), spec, usages) : [],
+  );
+  checkQuota(changes);
+  const [team] = view.team.named(name);
+  if (team && changes.some(({ Added }) => Added > 0))
     tx.update("team", { ...team, charges: team.charges + 1 });
 }

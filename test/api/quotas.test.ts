@@ -87,6 +87,25 @@ describe("a team's quota", () => {
     assert.equal(await usage(), "0.2, 512MiB of 1GiB, 2, 0 of 0");
   });
 
+  it("refuses a stack that an admin gives to the team, unless all its services fit together", async () => {
+    for (const name of ["a", "b"])
+      await create({ ...specOf(name, 2), Labels: { "com.docker.stack.namespace": "shop" } });
+    const assign = (Team?: string) =>
+      send(swarm.admin, "POST /skep/v1/ownership", { body: { Kind: "stack", Name: "shop", Team } });
+    await limit({ tasks: "3" });
+    await assert.rejects(assign("red"), /needs 4 more.*swarm team update --tasks 4 red/);
+    await limit({ tasks: "4", memory: "1g" });
+    await assert.rejects(assign("red"), /state its share/);
+    assert.equal(await usage(), "0, 0B of 1GiB, 0 of 4, 0");
+    await limit({ memory: "none" });
+    await assign("red");
+    assert.equal(await usage(), "0, 0B, 4 of 4, 0");
+    await limit({ tasks: "1" });
+    await assign("red");
+    await assign();
+    assert.equal(await usage(), "0, 0B, 0 of 1, 0");
+  });
+
   it("blocks no surge, rollback or reduction", async () => {
     await limit({ tasks: "3" });
     await create(specOf("a", 3));
