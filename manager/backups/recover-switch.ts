@@ -163,13 +163,13 @@ export class Switch implements Disposable {
 
   /**
    * Marks the target volumes as superseded until {@link Switch.handOver}. If the recovery is interrupted between two
-   * volumes, no replica then starts on a partly restored set.
+   * volumes, no replica then starts on a partly restored set. Returns the team that each target had.
    */
-  async supersedeTargets(all: readonly Refilled[]): Promise<void> {
-    await this.#modules.store.update(
+  supersedeTargets(all: readonly Refilled[]): Promise<readonly string[]> {
+    return this.#modules.store.update(
       (tx) => {
         mustStillBeLost(tx.view, this.#group);
-        for (const { copy, to } of all) noteRecoveryTarget(tx, to, copy.dataId);
+        return all.map(({ copy, to }) => noteRecoveryTarget(tx, to, copy));
       },
       decidedBy(OCCASION, this.#client.signal),
     );

@@ -257,10 +257,11 @@ class Recovery {
       // 3. The order matters: stop the replicas, mark the target volumes as superseded, exchange the data, and only then
       // assign the volumes. If the leader is lost in between, no replica starts on a partly restored set.
       await change.stop(this.#request.nodeId);
-      await change.supersedeTargets(all);
-      for (const { copy, to } of all) {
+      const formerTeamIds = await change.supersedeTargets(all);
+      for (const [at, { copy, to }] of all.entries()) {
         const labels = labelsOf(modules.store.view, group, copy);
-        await commitIncoming(to, { overwrite: true, labels }, modules, client);
+        const commit = { overwrite: true, labels, formerTeamId: formerTeamIds[at] };
+        await commitIncoming(to, commit, modules, client);
       }
       // Done before the replicas are released, so that the volumes are unlocked soon afterwards.
       for (const { to } of leased.splice(0)) await discardIncoming(modules, to);

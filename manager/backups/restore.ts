@@ -55,6 +55,11 @@ export async function fillIncoming(
   return manifest;
 }
 
+interface Commit extends Pick<StepFields, "overwrite" | "labels" | "source"> {
+  /** The team of the data that is replaced. @default the team in the volume's record */
+  readonly formerTeamId?: string | undefined;
+}
+
 /**
  * Replaces the volume's data with what {@link fillIncoming} unpacked, or with that of the volume `source`. The caller
  * holds the volume's lease.
@@ -63,7 +68,7 @@ export async function fillIncoming(
  */
 export async function commitIncoming(
   placed: PlacedVolume,
-  fields: Pick<StepFields, "overwrite" | "labels" | "source">,
+  { formerTeamId, ...fields }: Commit,
   modules: DataModules,
   client: Client,
 ): Promise<string> {
@@ -72,7 +77,7 @@ export async function commitIncoming(
   mustBeUnused(modules, placed, "it has started meanwhile. Try again");
   const { view, version } = modules.store;
   const generation = generationAbove(view.volumeCopy.by("volume", volumeKey(volume)), version);
-  const teamId = view.volumeCopy.get(copyId(nodeId, volume))?.teamId;
+  const teamId = formerTeamId ?? view.volumeCopy.get(copyId(nodeId, volume))?.teamId;
   const step = fields.source ? Step.PUT_BACK : Step.COMMIT;
   const commit = { step, generation, ...fields, requireUnmounted: true };
   const { volumes } = await modules.nodes.onVolume(placed, commit, client.signal);

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
+import { isReplacedName, originalName } from "../../contract/local-volume.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
@@ -32,6 +33,7 @@ import {
   type ServiceSpec,
   type Team,
   type VolumeName,
+  type VolumeCopy,
 } from "../../proto/generated.ts";
 import { withConfinedUsers } from "./confined-users.ts";
 import { factsOf } from "../scheduler/cluster-facts.ts";
@@ -201,8 +203,8 @@ function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
 }
 
 /**
- * Assigns the volumes of the stored `services` to `team`, together with their outdated copies. Skips volumes that a
- * service outside the team also uses.
+ * Assigns the volumes of the stored `services` to `team`, together with their outdated copies and the former team's data
+ * that was set aside from them. Skips volumes that a service outside the team also uses.
  */
 export function giveVolumes(tx: Transaction, services: readonly Service[], team: string): void {
   const { view } = tx;
@@ -225,7 +227,15 @@ export function giveVolumes(tx: Transaction, services: readonly Service[], team:
       (other) => isOutdated(other) && other.dataId === copy.dataId,
     ),
   );
-  for (const copy of new Set([...given, ...older])) tx.update("volumeCopy", { ...copy, teamId });
+  const keyOf = (copy: VolumeCopy): string =>
+    `${copy.teamId} ${volumeKey({ ...copy, name: originalName(copy.name) })}`;
+  // Data without a team may be anybody's.
+  const keys = new Set(given.filter((copy) => view.team.get(copy.teamId)).map(keyOf));
+  const setAside = [...view.volumeCopy.all()].filter(
+    (copy) => isReplacedName(copy.name) && keys.has(keyOf(copy)),
+  );
+  for (const copy of new Set([...given, ...older, ...setAside]))
+    tx.update("volumeCopy", { ...copy, teamId });
 }
 
 /** The service with the team of its spec in its `volumeAccess`. */

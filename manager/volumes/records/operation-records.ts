@@ -47,7 +47,8 @@ export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
 
 /**
  * Marks `to` as the target of a move. It gets the moved data's ID only if it has no unrelated data, which a retry of
- * the move would then delete.
+ * the move would then delete. If that data is another team's, no team owns `to` until {@link handOver}, because a failed
+ * move may leave either team's data in it.
  * @param isEarlier whether `to` has an earlier state of the moved data
  */
 export function noteIncoming(
@@ -60,8 +61,10 @@ export function noteIncoming(
   const draft = new CopyDraft(tx.view);
   const copy = draft.getOrMake(to, () => newId);
   const moved = draft.get(from);
-  const dataId = moved && (isEarlier || !hasFiles(copy)) ? moved.dataId : newId;
-  const teamId = moved?.teamId || (copy.teamId && NO_TEAM);
+  const isFree = moved && (isEarlier || !hasFiles(copy));
+  const dataId = isFree ? moved.dataId : newId;
+  const isOwn = isFree || copy.teamId === moved?.teamId;
+  const teamId = isOwn ? moved?.teamId || (copy.teamId && NO_TEAM) : NO_TEAM;
   draft.put({ ...copy, teamId, state: State.INCOMING, claims: [], dataId });
   draft.write(tx);
 }
@@ -74,12 +77,20 @@ export function noteLocked(tx: Transaction, placed: PlacedVolume, newId: () => s
 
 /**
  * Marks a volume that a recovery is about to replace as superseded, so that no replica starts on it until the whole
- * backup set is restored.
+ * backup set is restored. Another team loses the volume now, because a failed recovery may leave the data of `lost` in it.
+ * @returns the team that the volume had
  */
-export function noteRecoveryTarget(tx: Transaction, placed: PlacedVolume, dataId: string): void {
+export function noteRecoveryTarget(
+  tx: Transaction,
+  placed: PlacedVolume,
+  lost: Pick<VolumeCopy, "dataId" | "teamId">,
+): string {
   const draft = new CopyDraft(tx.view);
-  draft.put({ ...superseded(draft.getOrMake(placed, () => dataId)), isLocked: true });
+  const copy = draft.getOrMake(placed, () => lost.dataId);
+  const teamId = copy.teamId === lost.teamId ? copy.teamId : copy.teamId && NO_TEAM;
+  draft.put({ ...superseded(copy), teamId, isLocked: true });
   draft.write(tx);
+  return copy.teamId;
 }
 
 /**
@@ -169,7 +180,10 @@ export function noteRestored(
   draft.write(tx);
 }
 
-/** Records the team of the data that a restore has set aside. The labels of that volume may name an earlier team, or none. */
+/**
+ * Records the team of the data that a move, restore or recovery has set aside. That volume has no labels, so only admins
+ * see it until then. A node's report cannot tell the team, because the original may have another by the time it arrives.
+ */
 export function noteReplaced(
   tx: Transaction,
   placed: PlacedVolume,

@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { backUpVolume } from "../../../manager/backups/back-up.ts";
 import { readCatalog } from "../../../manager/backups/catalog.ts";
 import { restoreVolume } from "../../../manager/backups/restore.ts";
+import { giveVolumes } from "../../../manager/control/data-access.ts";
 import { chooseVolume } from "../../../manager/volumes/choose.ts";
 import { shownVolumes } from "../../../manager/volumes/inventory.ts";
 import { planMove } from "../../../manager/volumes/moves/move-survey.ts";
@@ -82,6 +83,32 @@ describe("a member's operations on data", () => {
         .toSorted();
     assert.match((await namesFor("blue")).join(), /^data,data\.skep-replaced-\w+$/);
     assert.deepEqual(await namesFor("red"), []);
+  });
+
+  it("takes the data that was set aside along when the service goes to another team", async () => {
+    await world.backUp("db", "w1", "data");
+    const archive = fs.readFileSync(world.backupsOn("m1")[0]!);
+    await restoreVolume({ ...work, overwrite: true }, world.modules, world.client(archive));
+    await world.store.update((tx) => {
+      for (const name of ["red", "blue"]) tx.create("team", teamOf(name));
+    });
+    await world.store.update((tx) => giveVolumes(tx, [tx.view.service.resolve("db")], "blue"));
+    assert.deepEqual((await shownVolumes(as("red"), ALL, signal)).volumes, []);
+    assert.equal((await shownVolumes(as("blue"), ALL, signal)).volumes.length, 2);
+  });
+
+  it("leaves another team's data with it when a recovery sets that aside", async () => {
+    await world.backUp("db", "w1", "data");
+    await new Volumes(world.path("m1", "volumes")).create("data", { [TEAM_ID_LABEL]: "blue" });
+    await world.fill("m1", "data", "foreign");
+    await world.lose("w1");
+    await world.recover();
+    const namesFor = async (team: string) =>
+      (await shownVolumes(as(team), { ...ALL, node: "m1" }, signal)).volumes
+        .map((one) => one.volume?.name)
+        .join();
+    assert.match(await namesFor("blue"), /^data\.skep-replaced-\w+$/);
+    assert.equal(await namesFor("red"), "data");
   });
 
   it("neither touches nor names a foreign service that uses the team's volume", async () => {

@@ -281,7 +281,7 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
     (stage) => noteRestoredFor(stage.tx, stage.place(0), { service: "shop_db", slot: 1 }, "shop"),
   ],
   recovery: [
-    (stage) => noteRecoveryTarget(stage.tx, stage.place(0), "first"),
+    (stage) => noteRecoveryTarget(stage.tx, stage.place(0), { dataId: "first", teamId: "" }),
     (stage) => handOn(stage, State.SUPERSEDED, true),
     (stage) => {
       const used = [stage.copy(2) ?? []]

@@ -5,6 +5,7 @@ import { planMoves } from "../../../../manager/volumes/moves/move-survey.ts";
 import { noteChoice } from "../../../../manager/volumes/records/choice.ts";
 import { CopyDraft, type PlacedVolume } from "../../../../manager/volumes/records/copy-draft.ts";
 import { handOver } from "../../../../manager/volumes/records/operation-records.ts";
+import { NO_TEAM } from "../../../../model/data/volume-access.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   BindSourceState,
@@ -287,6 +288,36 @@ describe("a move", () => {
       [KEPT]: "foreign",
     });
     assert.ok(cluster.told.includes(`replaced ${replacedName("data", 0)}`));
+  });
+
+  describe("over another team's data", () => {
+    const teamOf = (id: string): string | undefined =>
+      cluster.harness.store.view.volumeCopy.get(id)?.teamId;
+
+    beforeEach(async () => {
+      await start(serviceOf("db", "data"));
+      cluster.disks.set("node2/data", { rows: ["foreign"] });
+      await assert.rejects(cluster.move({ service: "db", node: "node2" }), /--overwrite/);
+      await cluster.harness.store.update((tx) => {
+        for (const [node, teamId] of Object.entries({ node1: "red", node2: "blue" }))
+          tx.update("volumeCopy", { ...tx.view.volumeCopy.resolve(`${node}/docker/data`), teamId });
+      });
+    });
+
+    it("leaves what it sets aside with that team", async () => {
+      await cluster.move({ service: "db", node: "node2", overwrite: true });
+      await pass();
+      assert.equal(teamOf("node2/docker/data"), "red");
+      assert.equal(teamOf(`node2/docker/${replacedName("data", 0)}`), "blue");
+    });
+
+    it("gives the target to neither team if it fails at the end", async () => {
+      once(Step.COMMIT, fail);
+      const move = cluster.move({ service: "db", node: "node2", overwrite: true });
+      await assert.rejects(move, /connection is lost/);
+      await pass();
+      assert.equal(teamOf("node2/docker/data"), NO_TEAM);
+    });
   });
 
   it("leaves no copy that looks current if it fails at the end, and can be repeated", async () => {
