@@ -6,6 +6,7 @@ import {
   type AccessToken,
   type AccessTokenSpec,
   type Node,
+  type RoleBinding,
 } from "../proto/generated.ts";
 
 /** The subjects of the role bindings that apply to a token without a role of its own. */
@@ -27,11 +28,28 @@ export const PROVIDER_USER_PREFIX = "oidc:";
 interface AccessView {
   readonly accessToken: { get(id: string): AccessToken | undefined };
   readonly identityProvider: { get(id: string): object | undefined };
+  readonly roleBinding: { by(index: "subject", subject: string): Iterable<RoleBinding> };
+}
+
+/**
+ * Whether the admin who created a program's token is no admin any more. They may have kept its secret.
+ * @param lost a binding that counts as removed
+ */
+export function hasLostCreator(
+  { creator }: AccessToken,
+  { roleBinding }: AccessView,
+  lost?: RoleBinding,
+): boolean {
+  const isAdmin = (subject: string): boolean =>
+    [...roleBinding.by("subject", subject)].some(
+      (one) => one !== lost && one.spec?.grant?.role === "admin",
+    );
+  return Boolean(creator?.subjects.length) && !creator?.subjects.some(isAdmin);
 }
 
 /** Whether a token, and each token or provider that it was derived from, exists and has not expired. */
 export function isValid(token: AccessToken | undefined, view: AccessView, nowMs: number): boolean {
-  if (!token || token.expiresAtMs <= nowMs) return false;
+  if (!token || token.expiresAtMs <= nowMs || hasLostCreator(token, view)) return false;
   if (isMadeAhead(token.meta?.createdAtMs ?? 0, token.expiresAtMs, nowMs)) return false;
   if (token.spec?.providerId && !view.identityProvider.get(token.spec.providerId)) return false;
   return !token.spec?.parentId || isValid(view.accessToken.get(token.spec.parentId), view, nowMs);
@@ -39,7 +57,7 @@ export function isValid(token: AccessToken | undefined, view: AccessView, nowMs:
 
 /** Whether the token is invalid for good. One that was made in the future is not: this clock may be the wrong one. */
 export function hasEnded(token: AccessToken | undefined, view: AccessView, nowMs: number): boolean {
-  if (!token || token.expiresAtMs <= nowMs) return true;
+  if (!token || token.expiresAtMs <= nowMs || hasLostCreator(token, view)) return true;
   const { providerId, parentId } = token.spec ?? {};
   if (providerId && !view.identityProvider.get(providerId)) return true;
   return parentId ? hasEnded(view.accessToken.get(parentId), view, nowMs) : false;

@@ -154,6 +154,19 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "TokenCreator": {
+       "fields": {
+        "user": {
+         "type": "string",
+         "id": 1
+        },
+        "subjects": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
       "AccessToken": {
        "fields": {
         "id": {
@@ -179,6 +192,10 @@ export const descriptor = JSON.parse(`{
         "teamId": {
          "type": "string",
          "id": 6
+        },
+        "creator": {
+         "type": "TokenCreator",
+         "id": 1810
         }
        }
       },
@@ -4292,6 +4309,10 @@ export const descriptor = JSON.parse(`{
         "binds": {
          "type": "RoleGrant",
          "id": 450
+        },
+        "creator": {
+         "type": "TokenCreator",
+         "id": 1810
         }
        }
       },
@@ -10871,6 +10892,19 @@ export const descriptor = JSON.parse(`{
         "isBuilt": {
          "type": "bool",
          "id": 330
+        },
+        "layerSources": {
+         "type": "LayerSources",
+         "id": 1810
+        }
+       }
+      },
+      "LayerSources": {
+       "fields": {
+        "imageIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
         }
        }
       },

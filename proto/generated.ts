@@ -609,6 +609,13 @@ export interface AccessTokenSpec {
   readonly displayName: string;
 }
 
+/** The admin who has created a program's token, and so has seen its secret. */
+export interface TokenCreator {
+  readonly user: string;
+  /** The subjects of the role bindings that applied to them. The token ends when none of these is an admin. Empty if their role came from a node's socket or access file. */
+  readonly subjects: readonly string[];
+}
+
 export interface AccessToken {
   readonly id: string;
   readonly meta: Meta | null;
@@ -618,6 +625,8 @@ export interface AccessToken {
   readonly expiresAtMs: number;
   /** The team of its grant, if any. */
   readonly teamId: string;
+  /** Of a program's token, and of those derived from it. Null if a manager with 0.6.0 was in the swarm at its creation. */
+  readonly creator: TokenCreator | null;
 }
 
 /** The Raft index of the entry that last changed an object. Compared for equality only. */
@@ -2320,6 +2329,8 @@ export interface CreateAccessTokenRequest {
   readonly replacesId: string;
   /** A role that is bound to the token's user in the same transaction. */
   readonly binds: RoleGrant | null;
+  /** For a program's token. */
+  readonly creator: TokenCreator | null;
 }
 
 export interface CreateAccessTokenResponse {
@@ -4796,6 +4807,13 @@ export interface LoadImageWork {
   readonly isPushed: boolean;
   /** Whether it comes from a build, on this node or by `stack deploy --build`: the node tags it as a copy, and removes it when the swarm no longer needs it. */
   readonly isBuilt: boolean;
+  /** Set for a team's upload: only these images may supply known layers, and the archive must contain every other layer. Null = any image of the node may. */
+  readonly layerSources: LayerSources | null;
+}
+
+export interface LayerSources {
+  /** As the node's engine names them. */
+  readonly imageIds: readonly string[];
 }
 
 /** One step of a transfer. New data is collected in a separate volume, and replaces the real one in a single step. */
@@ -6460,6 +6478,7 @@ export interface Messages {
   RoleBindingSpec: RoleBindingSpec;
   RoleBinding: RoleBinding;
   AccessTokenSpec: AccessTokenSpec;
+  TokenCreator: TokenCreator;
   AccessToken: AccessToken;
   Version: Version;
   Meta: Meta;
@@ -6935,6 +6954,7 @@ export interface Messages {
   ListVolumesWork: ListVolumesWork;
   SaveImageWork: SaveImageWork;
   LoadImageWork: LoadImageWork;
+  LayerSources: LayerSources;
   VolumeWork: VolumeWork;
   StoredBackup: StoredBackup;
   BackupFileWork: BackupFileWork;

@@ -2,8 +2,10 @@
 import type { NewAccessToken } from "../../contract/api/access-types.ts";
 import { tokenText } from "../../contract/token-text.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
+import { subjectsOf } from "../../model/access.ts";
 import { make, type Fields } from "../../proto/codec.ts";
-import type { CreateAccessTokenRequest, RoleGrant } from "../../proto/generated.ts";
+import type { CreateAccessTokenRequest, RoleGrant, TokenCreator } from "../../proto/generated.ts";
+import type { Person } from "../access/person.ts";
 import { issueToken } from "../access/tokens.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
@@ -25,6 +27,13 @@ export async function newTokenJson(
   const { addresses, pin } = await control().getAccessPort({ consistency }, call);
   const { token, secret } = await issueToken(control(), wanted, modules.random, call);
   return { ...accessTokenJson(token), Token: tokenText({ secret, pin, addresses }) };
+}
+
+/** A program passes its own creator on. Otherwise an admin could keep access through a token that a token has created. */
+function creatorOf({ name, nodeLogin, accessToken }: Person): TokenCreator | null {
+  if (nodeLogin || !accessToken?.spec) return { user: name, subjects: [] };
+  if (accessToken.spec.grant) return accessToken.creator;
+  return { user: name, subjects: subjectsOf(accessToken.spec) };
 }
 
 async function bind(
@@ -65,8 +74,9 @@ export const accessRoutes = {
       user: body.Name,
       grant: { role: body.Role, team: body.Team },
     });
+    const lifetimeMs = lifetimeMsOf(body.Lifetime, TOKEN_DAYS);
     return json(
-      await newTokenJson(request, { spec, lifetimeMs: lifetimeMsOf(body.Lifetime, TOKEN_DAYS) }),
+      await newTokenJson(request, { spec, lifetimeMs, creator: creatorOf(request.person) }),
     );
   },
 

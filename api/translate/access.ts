@@ -26,7 +26,13 @@ export function bindingJson({ spec }: RoleBinding): Json.RoleBinding {
   return { User, Group, ...grantJson(spec?.grant ?? make("RoleGrant")) };
 }
 
-export function accessTokenJson({ id, meta, spec, expiresAtMs }: AccessToken): Json.AccessToken {
+export function accessTokenJson({
+  id,
+  meta,
+  spec,
+  expiresAtMs,
+  creator,
+}: AccessToken): Json.AccessToken {
   const { user, purpose, groups, grant, parentId } = spec ?? make("AccessTokenSpec");
   return {
     ID: id,
@@ -38,5 +44,6 @@ export function accessTokenJson({ id, meta, spec, expiresAtMs }: AccessToken): J
     Groups: some(groups),
     ExpiresAt: timeText(expiresAtMs),
     ParentID: some(parentId),
+    CreatedBy: creator?.user,
   };
 }

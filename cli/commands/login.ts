@@ -33,7 +33,8 @@ import {
 } from "../contexts/saved-context.ts";
 import { removeContext, storeFile, useContext, writeContext } from "../contexts/write-context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
-import { expiryText, grantText } from "../render/access-rows.ts";
+import { grantText } from "../../contract/views/roles.ts";
+import { expiryText } from "../render/access-rows.ts";
 
 interface LoginFlags {
   readonly name?: string;

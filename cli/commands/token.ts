@@ -1,10 +1,11 @@
 import { send } from "../../client/api.ts";
 import { secretOf } from "../../contract/token-text.ts";
+import { grantText } from "../../contract/views/roles.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { roleFlag, roleOf, teamFlag, ttlFlag, type GrantFlags } from "../flags/grant.ts";
 import { addFormatFlags } from "../flags/list.ts";
-import { expiryText, grantText, TOKEN_LISTING, tokenRow } from "../render/access-rows.ts";
+import { expiryText, TOKEN_LISTING, tokenRow } from "../render/access-rows.ts";
 import { renderListing, type ListOptions } from "../render/listing.ts";
 import { addRm } from "../verbs/rm.ts";
 

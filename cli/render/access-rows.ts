@@ -1,5 +1,5 @@
 import { humanDuration } from "../../lib/ago.ts";
-import type { AccessToken, Grant, RoleBinding } from "../../contract/api/access-types.ts";
+import type { AccessToken, RoleBinding } from "../../contract/api/access-types.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 const ALL_TEAMS = "(all)";
@@ -28,7 +28,11 @@ export const TOKEN_LISTING: Listing<AccessToken> = {
     Expires: "EXPIRES",
   },
   quiet: "{{.ID}}",
-  wide: { CREATED: (token) => token.CreatedAt, PARENT: (token) => token.ParentID ?? "" },
+  wide: {
+    CREATED: (token) => token.CreatedAt,
+    PARENT: (token) => token.ParentID ?? "",
+    CREATOR: (token) => token.CreatedBy ?? "",
+  },
 };
 
 export function tokenRow(token: AccessToken, now: number): Row {
@@ -41,9 +45,4 @@ export function tokenRow(token: AccessToken, now: number): Row {
 /** `in 4 weeks`. */
 export function expiryText(time: string, now: number): string {
   return `in ${humanDuration(Date.parse(time) - now).toLowerCase()}`;
-}
-
-/** `operator in team web`. */
-export function grantText({ Role, Team }: Pick<Grant, "Team"> & { readonly Role: string }): string {
-  return `${Role} in ${Team ? `team ${Team}` : "the whole swarm"}`;
 }

@@ -110,6 +110,8 @@ export interface AccessToken extends Stored, Partial<Grant> {
   readonly ExpiresAt: string;
   /** The token that this one ends with. */
   readonly ParentID?: string;
+  /** The admin who created a program's token. Absent if that was before all managers ran 0.7.0. */
+  readonly CreatedBy?: string;
 }
 
 export type NewAccessToken = AccessToken & { readonly Token: string };

@@ -368,7 +368,7 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/role-bindings": route<Get<readonly Access.RoleBinding[]>>(ADMIN, "dashboard"),
   /** setRoleBinding: Gives a user or group a role, in place of the one that they had there. */
   "POST /skep/v1/role-bindings": route<{ body: Access.RoleBinding }>(ADMIN, "dashboard", 204),
-  /** removeRoleBinding: Removes the role of a `user` or `group` in `team`, or in the whole swarm. `all` removes every role, and ends the user's logins. */
+  /** removeRoleBinding: Removes the role of a `user` or `group` in `team`, or in the whole swarm. `all` removes every role, and ends the user's logins. Whoever loses the role admin also loses the program tokens that they created. */
   "DELETE /skep/v1/role-bindings": route<{
     query: { user?: string; group?: string; team?: string; all?: boolean };
   }>(ADMIN, "dashboard", 204),

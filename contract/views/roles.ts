@@ -36,3 +36,8 @@ export function lastAdminWarning(
     'or an admin\'s token or certificate. To name another first: "swarm access invite NAME --role admin"'
   );
 }
+
+/** `operator in team web`. */
+export function grantText({ Role, Team }: Pick<Grant, "Team"> & { readonly Role: string }): string {
+  return `${Role} in ${Team ? `team ${Team}` : "the whole swarm"}`;
+}

@@ -1,4 +1,5 @@
 /** Teams, their quotas, role bindings and tokens. */
+import { tellingEndedTokens } from "../../client/access/ended-tokens.ts";
 import { readLastAdminWarning } from "../../client/access/last-admin.ts";
 import { send, type Requests } from "../../client/api.ts";
 import type { AccessToken, Grant, RoleBinding, Team } from "../../contract/api/access-types.ts";
@@ -223,7 +224,9 @@ export function invite(teams: readonly Team[]): Action {
         Role: values("role") ? Role : undefined,
         Lifetime: lifetimeOf(values),
       };
-      const { Token } = await send(api, "POST /skep/v1/invitations", { body });
+      const { Token } = await tellingEndedTokens(api, body, onWarning, () =>
+        send(api, "POST /skep/v1/invitations", { body }),
+      );
       onNext(Token);
       onWarning(
         `Send this to ${body.User} in private, to paste into "swarm login" or ${dashboardOf(Token)}`,
@@ -231,6 +234,12 @@ export function invite(teams: readonly Team[]): Action {
       onWarning("It works once, and is not shown again.");
     },
   };
+}
+
+function setRole(api: Requests, body: RoleBinding, tell: (message: string) => void): Promise<void> {
+  return tellingEndedTokens(api, body, tell, () =>
+    send(api, "POST /skep/v1/role-bindings", { body }),
+  );
 }
 
 /** Gives a role to a user or group that can already log in. */
@@ -246,8 +255,7 @@ export function grantRole(teams: readonly Team[]): Action {
     ],
     forecast: grantWarnings,
     command: (values) => grantLine(`access grant${values("group") && " --group"}`, values),
-    run: async (values, { api }) =>
-      send(api, "POST /skep/v1/role-bindings", { body: bindingOf(values) }),
+    run: async (values, { api, onWarning }) => setRole(api, bindingOf(values), onWarning),
   };
 }
 
@@ -275,10 +283,8 @@ export function bindingActions({
       ],
       forecast: (api, values) => warningsOf(api, { ...holder, Role: roleOf(values) }),
       command: (values) => swarmLine("access grant --role", values("role"), ...words),
-      run(values, { api }) {
-        const body = { ...holder, Role: roleOf(values) };
-        return send(api, "POST /skep/v1/role-bindings", { body });
-      },
+      run: (values, { api, onWarning }) =>
+        setRole(api, { ...holder, Role: roleOf(values) }, onWarning),
     },
     {
       label: "Revoke",
@@ -288,12 +294,14 @@ export function bindingActions({
       affects: [
         team
           ? "Their other roles stay. If they have none, their logins end."
-          : "Their roles in teams are removed too, and a user's logins end.",
+          : "Their roles in teams are removed too, and a user's logins end, with the tokens that they created for programs.",
       ],
       forecast: (api) => warningsOf(api, holder),
       command: () => swarmLine("access revoke", ...words),
-      run: (_, { api }) =>
-        send(api, "DELETE /skep/v1/role-bindings", { query: { user, group, team, all: !team } }),
+      run: (_, { api, onWarning }) =>
+        tellingEndedTokens(api, holder, onWarning, () =>
+          send(api, "DELETE /skep/v1/role-bindings", { query: { user, group, team, all: !team } }),
+        ),
     },
   ];
 }

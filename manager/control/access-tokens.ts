@@ -113,7 +113,8 @@ function addToken(
     tokens.get(spec.parentId)?.expiresAtMs ?? Infinity,
   );
   const teamId = teamIdOf(tx.view, spec.grant?.team ?? "");
-  tx.create("accessToken", make("AccessToken", { id, spec, digest, expiresAtMs, teamId }));
+  const creator = request.creator ?? tokens.get(spec.parentId)?.creator ?? null;
+  tx.create("accessToken", make("AccessToken", { id, spec, digest, expiresAtMs, teamId, creator }));
 }
 
 /**
@@ -138,10 +139,13 @@ function pruneTokens(tx: Transaction, nowMs: number): void {
   for (const one of ended.slice(0, PRUNED_MAX)) tx.remove("accessToken", one);
 }
 
+/** A user loses their logins and the program tokens that they created, also if a group still gives them a role. */
 function removeSubject(tx: Transaction, subject: string): void {
   const bindings = [...tx.view.roleBinding.by("subject", subject)];
-  const tokens = [...tx.view.accessToken.all()].filter(
-    ({ spec }) => !spec?.grant && `user:${spec?.user}` === subject,
+  const tokens = [...tx.view.accessToken.all()].filter(({ spec, creator }) =>
+    spec?.grant
+      ? subject.startsWith("user:") && creator?.subjects.includes(subject)
+      : `user:${spec?.user}` === subject,
   );
   if (bindings.length + tokens.length === 0)
     throw new SwarmError(

@@ -4,7 +4,7 @@ import { QUOTA_RESOURCES } from "../../contract/api/quotas.ts";
 import { failedPrecondition, SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isSiteName } from "../../contract/sites/site-option.ts";
-import { isNodeSession, subjectsOf } from "../../model/access.ts";
+import { hasLostCreator, isNodeSession, subjectsOf } from "../../model/access.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type {
@@ -65,9 +65,20 @@ function endLoginsWithoutRole(
   }
 }
 
-/** Removes role bindings, and the logins that depend on them alone. */
+/**
+ * Removes the program tokens whose creator is no admin without `lost`. They are invalid anyway, but would be valid again
+ * once that name is an admin's.
+ */
+function endTokensWithoutCreator(tx: Transaction, lost?: RoleBinding): void {
+  for (const token of tx.view.accessToken.all())
+    if (hasLostCreator(token, tx.view, lost)) tx.remove("accessToken", token);
+}
+
+/** Removes role bindings, and the logins and program tokens that depend on them alone. At most one may be an admin's. */
 export function removeBindings(tx: Transaction, bindings: readonly RoleBinding[]): void {
   for (const one of bindings) tx.remove("roleBinding", one);
+  const admin = bindings.find(({ spec }) => spec?.grant?.role === "admin");
+  if (admin) endTokensWithoutCreator(tx, admin);
   endLoginsWithoutRole(tx, new Set(bindings.map(({ spec }) => spec?.subject)), new Set(bindings));
 }
 
@@ -109,6 +120,8 @@ export function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): 
     throw new SwarmError("not-found", `${subject.replace(":", " ")} has no role in ${where}`);
   }
   checkGrant(grant);
+  // A promotion must not revive a token that was created while its creator was losing the role.
+  endTokensWithoutCreator(tx, grant.role === "admin" ? undefined : old);
   if (old) return tx.update("roleBinding", { ...old, spec });
   if (tx.view.roleBinding.size >= BINDINGS_MAX)
     throw invalid(`a swarm has ${BINDINGS_MAX} role bindings at most: bind groups instead`);

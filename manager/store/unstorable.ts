@@ -20,6 +20,8 @@ export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
 /** Messages and fields that the leader adds to a user's request. The user has not asked for them, so they are left out. */
 const LEADERS_OWN: ReadonlySet<string> = new Set([
+  "AccessToken.creator",
+  "TokenCreator",
   "StackRelease",
   "Service.formerSites",
   "Stack.formerSites",

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { finished } from "node:stream/promises";
 import { digestOf } from "../../api/access/tokens.ts";
+import { tellingEndedTokens } from "../../client/access/ended-tokens.ts";
 import { callTo, send, type Api } from "../../client/api.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { RoleBinding } from "../../contract/api/access-types.ts";
@@ -85,6 +86,92 @@ describe("tokens and role bindings in the store", () => {
     await revoke("a");
     await Promise.all(ends);
     for (const one of clients) await assert.rejects(who(one()), { code: "unauthenticated" });
+  });
+
+  describe("of programs", () => {
+    async function createdBy(api: Api, Name: string): Promise<Api> {
+      const body = { Name, Role: "admin" } as const;
+      return swarm.clientWith((await send(api, "POST /skep/v1/tokens", { body })).Token);
+    }
+    const unbind = (query: { user?: string; group?: string; all?: boolean }) =>
+      send(swarm.admin, "DELETE /skep/v1/role-bindings", { query });
+    const mustHaveEnded = (api: Api) => assert.rejects(who(api), { code: "unauthenticated" });
+
+    for (const [how, change] of Object.entries({
+      "all roles": () => unbind({ user: "ada", all: true }),
+      "the role admin": () => unbind({ user: "ada" }),
+      "the role admin for a lower one": () => bind({ User: "ada", Role: "viewer" }),
+    }))
+      it(`end for good when their creator loses ${how}, also those that a token has created`, async () => {
+        for (const User of ["ada", "bo"]) await bind({ User, Role: "admin" });
+        await bind({ User: "ada", Role: "operator", Team: "red" });
+        const first = await createdBy((await login("a"))(), "first");
+        const derived = swarm.clientWith((await send(first, "POST /skep/v1/login")).Token);
+        const own = [
+          first,
+          derived,
+          await createdBy(first, "second"),
+          await createdBy(derived, "third"),
+        ];
+        const bo = await login("b", { user: "bo" });
+        const others = [await createdBy(bo(), "ada"), await createdBy(swarm.admin, "ada")];
+        await change();
+        for (const one of own) await mustHaveEnded(one);
+        await bind({ User: "ada", Role: "admin" });
+        for (const one of own) await mustHaveEnded(one);
+        for (const one of others) assert.equal(await who(one), "ada admin *");
+      });
+
+    it("end with the group that made their creator an admin, or with a revocation of that member", async () => {
+      await bind({ Group: "ops", Role: "admin" });
+      await bind({ User: "cy", Role: "admin" });
+      const of = async (user: string) =>
+        createdBy((await login(user, { user, groups: ["ops"] }))(), "ci");
+      const [ada, bo, cy] = [await of("ada"), await of("bo"), await of("cy")];
+      await unbind({ user: "ada", all: true });
+      await mustHaveEnded(ada);
+      assert.equal(await who(bo), "ci admin *");
+      await unbind({ group: "ops", all: true });
+      await mustHaveEnded(bo);
+      assert.equal(await who(cy), "ci admin *");
+    });
+
+    it("never work if they were stored after their creator had lost the role", async () => {
+      const spec = make("AccessTokenSpec", { user: "ci", grant: { role: "admin", team: "" } });
+      const creator = { user: "ada", subjects: ["user:ada"] };
+      const fields = { id: "late", spec, creator, digest: digestOf("token", "skep_late") };
+      const token = make("AccessToken", { ...fields, expiresAtMs: systemClock.now() + 60_000 });
+      await swarm.cluster.store.update((tx) => tx.create("accessToken", token));
+      await mustHaveEnded(swarm.clientWith("skep_late"));
+      await bind({ User: "ada", Role: "admin" });
+      await mustHaveEnded(swarm.clientWith("skep_late"));
+    });
+
+    for (const [asker, expected] of [
+      [
+        "another admin",
+        /^These tokens have ended .*: ci \(\w+, admin in the whole swarm\)\. .*\n.*not recorded: old \(old, /,
+      ],
+      ["that admin", /^These tokens end if .*: ci \(\w+, admin in the whole swarm\)\. /],
+    ] as const)
+      it(`are named when ${asker} revokes their creator`, async () => {
+        await bind({ User: "ada", Role: "admin" });
+        const ada = (await login("a"))();
+        await createdBy(ada, "ci");
+        await createdBy(swarm.admin, "kept");
+        const grant = { role: "viewer", team: "" };
+        await login("old", { user: "old", purpose: TokenPurpose.PROGRAM, grant });
+        const api = asker === "that admin" ? ada : swarm.admin;
+        const told: string[] = [];
+        await tellingEndedTokens(
+          api,
+          { User: "ada" },
+          (line) => told.push(line),
+          () => unbind({ user: "ada", all: true }),
+        );
+        assert.match(told.join("\n"), expected);
+        assert.doesNotMatch(told.join(), /kept/);
+      });
   });
 
   it("are removed with their team, so that a new team of that name has no members", async () => {

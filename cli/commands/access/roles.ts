@@ -1,7 +1,8 @@
+import { tellingEndedTokens } from "../../../client/access/ended-tokens.ts";
 import { readLastAdminWarning } from "../../../client/access/last-admin.ts";
 import { send, type Api } from "../../../client/api.ts";
 import { dashboardOf } from "../../../contract/token-text.ts";
-import type { RoleChange } from "../../../contract/views/roles.ts";
+import { grantText, type RoleChange } from "../../../contract/views/roles.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
@@ -9,7 +10,7 @@ import type { Context } from "../../context.ts";
 import { roleFlag, roleOf, teamFlag, ttlFlag, type GrantFlags } from "../../flags/grant.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { BINDING_LISTING, bindingRow, expiryText, grantText } from "../../render/access-rows.ts";
+import { BINDING_LISTING, bindingRow, expiryText } from "../../render/access-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
 import { printable } from "../../render/printable.ts";
 
@@ -35,6 +36,16 @@ async function checkLastAdmin(
   if (!(await confirm("Go on?", "--yes", context))) throw failedPrecondition("nothing was changed");
 }
 
+async function changeRole<T>(
+  { api, change, flags }: { readonly api: Api; readonly change: RoleChange; readonly flags: Flags },
+  context: Context,
+  apply: () => Promise<T>,
+): Promise<T> {
+  await checkLastAdmin(api, change, flags, context);
+  const tell = (message: string): void => context.err.write(`${printable(message)}\n`);
+  return tellingEndedTokens(api, change, tell, apply);
+}
+
 function addInvite(access: SwarmCommand, context: Context): void {
   access
     .command("invite")
@@ -47,8 +58,10 @@ function addInvite(access: SwarmCommand, context: Context): void {
     .action(async (User: string, flags: Flags, command: SwarmCommand) => {
       const body = { User, Team: flags.team, Role: flags.role, Lifetime: flags.ttl };
       const api = await apiOf(command, context);
-      if (flags.role) await checkLastAdmin(api, body, flags, context);
-      const { Token, ExpiresAt, Grants } = await send(api, "POST /skep/v1/invitations", { body });
+      const invite = () => send(api, "POST /skep/v1/invitations", { body });
+      const { Token, ExpiresAt, Grants } = await (flags.role
+        ? changeRole({ api, change: body, flags }, context, invite)
+        : invite());
       context.out.write(`${Token}\n`);
       context.err.write(
         `Send this to ${User} (${Grants.map(grantText).join(", ")}) in private, to paste into "swarm login" or ${dashboardOf(Token)}\n` +
@@ -74,13 +87,16 @@ export function addRoleCommands(access: SwarmCommand, context: Context): void {
         Team: flags.team,
       };
       const api = await apiOf(command, context);
-      await checkLastAdmin(api, body, flags, context);
-      await send(api, "POST /skep/v1/role-bindings", { body });
+      await changeRole({ api, change: body, flags }, context, () =>
+        send(api, "POST /skep/v1/role-bindings", { body }),
+      );
       context.out.write(`${name}: ${grantText(body)}\n`);
     });
   access
     .command("revoke")
-    .description("Remove the roles of a user or group, and end the user's logins")
+    .description(
+      "Remove the roles of a user or group, and end the user's logins and the tokens they created",
+    )
     .argument("NAME")
     .addOption(teamFlag("Only remove the role in this team"))
     .addOption(boolFlag("group", GROUP))
@@ -88,9 +104,11 @@ export function addRoleCommands(access: SwarmCommand, context: Context): void {
     .action(async (name: string, flags: Flags, command: SwarmCommand) => {
       const { team, group } = flags;
       const api = await apiOf(command, context);
-      await checkLastAdmin(api, { [group ? "Group" : "User"]: name, Team: team }, flags, context);
+      const change = { [group ? "Group" : "User"]: name, Team: team };
       const query = { [group ? "group" : "user"]: name, team, all: team === undefined };
-      await send(api, "DELETE /skep/v1/role-bindings", { query });
+      await changeRole({ api, change, flags }, context, () =>
+        send(api, "DELETE /skep/v1/role-bindings", { query }),
+      );
       context.out.write(`${name}\n`);
     });
   const ls = access.command("ls").alias("list").description("List the roles of users and groups");
