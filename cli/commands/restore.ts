@@ -9,6 +9,7 @@ import { restoreSwarm } from "../../client/calls/restore-swarm.ts";
 import { userName } from "../../contract/views/inventory.ts";
 import { openBackup } from "../backup/open-backup.ts";
 import { addPassphraseFlag, type PassphraseFlags } from "../backup/passphrase.ts";
+import { restoredAccessText } from "../backup/restored-access.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.ts";
@@ -56,16 +57,17 @@ async function runRestore(
   const backup = await openBackup(file, flags, context);
   const graceNs = flags.nodeGrace ?? DEFAULTS.restoredNodeGraceMs * NS_PER_MS;
   const body = { ...placeBody(flags), NodeGrace: formatDuration(graceNs) };
-  const { restored, addr, volumes } = await withDaemon(command, flags, context, async (api) => {
+  const { restored, addr, advice } = await withDaemon(command, flags, context, async (api) => {
     const summary = await restoreSwarm(api, body, backup, context.signal);
     const { Swarm } = await send(api, "GET /info");
     const own = Swarm.RemoteManagers?.find(({ NodeID }) => NodeID === summary.nodeId);
-    const advice = await volumeAdvice(api, summary, context);
-    return { restored: summary, addr: own?.Addr ?? "", volumes: advice };
+    const volumes = await volumeAdvice(api, summary, context);
+    const access = await restoredAccessText(api, summary);
+    return { restored: summary, addr: own?.Addr ?? "", advice: volumes + access };
   });
   context.out.write(
     `Swarm restored: current node (${restored.nodeId}) is now its only manager, at ${addr}.\n\n` +
-      `${backupText(restored)}\n${adviceFor(restored, addr, graceNs)}${volumes}`,
+      `${backupText(restored)}\n${adviceFor(restored, addr, graceNs)}${advice}`,
   );
 }
 

@@ -11,6 +11,7 @@ import {
   NodeRole,
   NodeState,
   TaskState,
+  TokenPurpose,
   VolumePolicy,
   type Certificate,
   type Node,
@@ -169,6 +170,16 @@ function endRequests({ view }: Tables): readonly Change[] {
     });
 }
 
+/**
+ * The backup cannot know which logins, sessions and invitations were revoked or used since, so all of them end. The tokens of
+ * programs stay, and the command that restores names them.
+ */
+function endLogins({ view }: Tables): readonly Change[] {
+  return [...view.accessToken.all()]
+    .filter(({ spec }) => spec?.purpose !== TokenPurpose.PROGRAM)
+    .map(({ id }) => ({ kind: "accessToken", action: "remove", id, expected: 0 }));
+}
+
 /** Adapts the state of a backup to its new machine, and returns its new Raft index. */
 export function restoreTables(backup: Backup, successor: Successor): number {
   const { tables, origin } = backup;
@@ -185,6 +196,7 @@ export function restoreTables(backup: Backup, successor: Successor): number {
     ...(offsite ? addNewNode(backup, certificate) : takeOverNode(backup, certificate)),
     ...noteRestore(tables, successor),
     ...endOperations(tables, timeMs),
+    ...endLogins(tables),
   ]);
   return index;
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { SwarmError } from "../../lib/errors.ts";
+import { make } from "../../proto/codec.ts";
 import { Rig } from "../api/rig.ts";
 import { assertMentions } from "../assert-error.ts";
 import { runSwarm, type Run } from "./harness.ts";
@@ -36,6 +37,28 @@ describe("swarm backup state restore", () => {
     assert.match(out, /^Swarm restored: current node \(n1\) is now its only manager/);
     assert.match(out, /look for their managers at 10\.0\.0\.1:2377\. .*\n\n {4}swarm rejoin /);
     assert.match(out, /have not come back after 1m30s is started elsewhere/);
+  });
+
+  it("names the tokens and roles that the backup brings back", async () => {
+    const grant = { role: "operator", team: "web" };
+    const token = make("AccessToken", {
+      id: "t1",
+      spec: make("AccessTokenSpec", { user: "ci", grant }),
+    });
+    const binding = make("RoleBinding", { spec: { subject: "user:ada", grant } });
+    Object.assign(rig.control, {
+      listAccessTokens: async () => ({ tokens: [token] }),
+      listRoleBindings: async () => ({ bindings: [binding] }),
+    });
+    rig.node.restored = { ...rig.node.restored, objects: { accessToken: 2, roleBinding: 1 } };
+    const { status, out, err } = await restore("--advertise-addr", "10.0.0.7", "b");
+    assert.equal(status, 0, err);
+    assertMentions(
+      out,
+      "invitations have ended",
+      "ci (t1, operator in team web)",
+      "ada: operator in team web",
+    );
   });
 
   it("is refused on a swarm member, and explains why a backup is invalid", async () => {

@@ -14,6 +14,7 @@ import {
 import { swarmInfo } from "../../../client/hosts/membership.ts";
 import { about } from "../../../client/hosts/until.ts";
 import { ago } from "../../../lib/ago.ts";
+import { restoredAccessText } from "../../backup/restored-access.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { RepositoryAccess } from "../../../contract/offsite/repository.ts";
 import { Restic } from "../../../programs/restic.ts";
@@ -74,7 +75,8 @@ async function restoreState(
       "--snapshot chooses only the state. Volumes get their latest backups, and services start with those. For earlier data, run afterwards: swarm backup restore --set SET SERVICE",
     );
   const body = { ...placeBody(flags), NodeGrace: NODE_GRACE, Offsite: accessBody(access) };
-  await restoreSwarm(api, body, repository.read(state, signal), signal);
+  const summary = await restoreSwarm(api, body, repository.read(state, signal), signal);
+  out.write(await restoredAccessText(api, summary));
 }
 
 /** What the repository should have brought back, and has not. */

@@ -8,6 +8,7 @@ import {
   NodeRole,
   NodeState,
   TaskState,
+  TokenPurpose,
 } from "../../../proto/generated.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { errorWith } from "../../assert-error.ts";
@@ -48,6 +49,19 @@ describe("the state of a restored cluster", () => {
     assert.deepEqual([node?.role, node?.spec?.desiredRole], [NodeRole.MANAGER, NodeRole.MANAGER]);
     assert.equal(node?.meta?.version?.index, index);
     assert.deepEqual(tables.view.node.get("n2"), aNode("n2"));
+  });
+
+  it("has no logins, sessions or invitations, which may have been revoked since", () => {
+    const tables = tablesWith({});
+    for (const [id, purpose] of Object.entries(TokenPurpose)) {
+      const spec = make("AccessTokenSpec", { user: "ada", purpose });
+      tables.load("accessToken", make("AccessToken", { id, spec, digest: id }));
+    }
+    restoreTables({ origin: ORIGIN, tables }, { certificate, timeMs: 7 });
+    assert.deepEqual(
+      [...tables.view.accessToken.all()].map(({ id }) => id),
+      ["PROGRAM"],
+    );
   });
 
   it("has no ready node if it comes from an off-site copy, even before a leader has looked", () => {
