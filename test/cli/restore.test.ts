@@ -50,7 +50,9 @@ describe("swarm backup state restore", () => {
       listAccessTokens: async () => ({ tokens: [token] }),
       listRoleBindings: async () => ({ bindings: [binding] }),
     });
-    rig.node.restored = { ...rig.node.restored, objects: { accessToken: 2, roleBinding: 1 } };
+    Object.assign(rig.node, {
+      restored: { ...rig.node.restored, objects: { accessToken: 2, roleBinding: 1 } },
+    });
     const { status, out, err } = await restore("--advertise-addr", "10.0.0.7", "b");
     assert.equal(status, 0, err);
     assertMentions(
