@@ -186,10 +186,10 @@ export class DataWork {
   }
 
   async #push(request: PushImageWork, { store, team }: DataModules, client: Client): Promise<void> {
-    const pushed = await this.#images.push(team ? teamPush(team, request) : request, {
-      ...client,
-      report: (progress) => client.report(team ? { ...progress, subject: request.name } : progress),
-    });
+    const report: Client["report"] = (progress) =>
+      client.report(team ? { ...progress, subject: request.name } : progress);
+    const work = team ? teamPush(team, request) : request;
+    const pushed = await this.#images.push(work, { ...client, report }, team);
     if (team)
       await store.update(
         (tx) => noteBuilt(tx, team.id, pushed),

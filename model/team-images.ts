@@ -1,6 +1,6 @@
 /** The images that teams have built. Nodes tag them under a prefix of the team, and services refer to them by id. */
 import { listedName, splitTag } from "../contract/api/image.ts";
-import type { Team } from "../proto/generated.ts";
+import type { NodeImage, Team } from "../proto/generated.ts";
 
 /** No registry has such a name (RFC 2606). */
 const DOMAIN = ".team.invalid/";
@@ -33,4 +33,9 @@ export function isForeignImage(reference: string, own: Team, teams: readonly Tea
   return teams.some(({ images }) =>
     images.some((id) => id.startsWith(start) && !hasBuilt(own, id)),
   );
+}
+
+/** Whether a node's image is the team's own, or no team's. The tags count because an upload has its tag before it is recorded. */
+export function mayUseImage({ id, tags }: NodeImage, own: Team, teams: readonly Team[]): boolean {
+  return hasBuilt(own, id) || ![id, ...tags].some((one) => isForeignImage(one, own, teams));
 }

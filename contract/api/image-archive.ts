@@ -11,11 +11,14 @@ import { DOCUMENT_BYTES_MAX, Documents } from "./image-config.ts";
 /** The lists of an archive's images are small. */
 const LIST_BYTES_MAX = 1 << 20;
 
+/** An image has at most 128 layers, and old engines write three files for each. */
+export const FILES_MAX = 4_096;
+
 /** Files that are named by their content, and those of engines before 25. */
 const CONTENT =
   /^(?:blobs\/sha256\/[0-9a-f]{64}|[0-9a-f]{64}(?:\.json|\/(?:layer\.tar|json|VERSION)))$/;
 
-function damaged(cause: unknown): SwarmError {
+export function damaged(cause: unknown): SwarmError {
   return invalid("the archive of the image is damaged", { cause });
 }
 

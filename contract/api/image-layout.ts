@@ -38,11 +38,16 @@ export interface Layout {
 }
 
 /** By the content, because `docker load` records zstd as gzip, which only Docker's media types tolerate. */
-function layerTypeOf(head: Buffer): string {
+export function compressionOf(head: Buffer): "gzip" | "zstd" | undefined {
   const magic = head.toString("hex");
-  if (magic.startsWith("1f8b08")) return `${OCI}.layer.v1.tar+gzip`;
+  if (magic.startsWith("1f8b08")) return "gzip";
   // zstd may begin with a skippable frame (RFC 8878, 3.1.2).
-  return `${OCI}.layer.v1.tar${/^(?:28b52ffd|5.2a4d18)$/.test(magic) ? "+zstd" : ""}`;
+  return /^(?:28b52ffd|5.2a4d18)$/.test(magic) ? "zstd" : undefined;
+}
+
+function layerTypeOf(head: Buffer): string {
+  const compression = compressionOf(head);
+  return `${OCI}.layer.v1.tar${compression ? `+${compression}` : ""}`;
 }
 
 const json = (value: object): Buffer => Buffer.from(JSON.stringify(value));

@@ -6,7 +6,7 @@ import { invalid } from "../../lib/errors.ts";
 import type { Tap } from "../volume-archive/repack.ts";
 import { checked } from "../volume-archive/tar-entries.ts";
 import { END, tarMember } from "../volume-archive/tar-blocks.ts";
-import { nameless } from "./image-archive.ts";
+import { FILES_MAX, nameless } from "./image-archive.ts";
 import { configsOf, Documents } from "./image-config.ts";
 import {
   HEAD_BYTES,
@@ -15,9 +15,6 @@ import {
   type Layout,
   type StoredBlob,
 } from "./image-layout.ts";
-
-/** An image has at most 128 layers, and old engines write three files for each. */
-const FILES_MAX = 4_096;
 
 interface Passed {
   readonly hash: Hash;

@@ -10,12 +10,14 @@ import {
   NodeState,
   type Inventory,
   type KeptImage,
+  type LayerSources,
   type LoadImageWork,
   type Node,
   type NodeImage,
   type NodeWork,
   type ObtainImageRequest,
   type PushImageWork,
+  type Team,
 } from "../../proto/generated.ts";
 import { transferDirectly, type Transfer } from "../node-work/direct-transfer.ts";
 import {
@@ -31,7 +33,7 @@ import { isFromRegistry, targetsFor } from "./keep-plan.ts";
 import type { Client, Reporter } from "../node-work/client.ts";
 import { Feed, hostnameOf, type End, type WithNodes } from "../node-work/node-calls.ts";
 import { Uploads, type Archive } from "./uploads.ts";
-import { hasBuilt } from "../../model/team-images.ts";
+import { hasBuilt, mayUseImage } from "../../model/team-images.ts";
 import { imagesOf } from "../../model/containers.ts";
 
 /** Maximum number of concurrent copies in the whole swarm: they may all have one sender, or pass through the leader. */
@@ -51,6 +53,10 @@ interface Load {
   readonly nodeId: string;
   readonly reference: string;
   readonly image: NodeImage;
+}
+
+function copyWork(reference: string): Omit<LoadImageWork, "image"> {
+  return { name: nameIn(reference), isPushed: false, isBuilt: false, layerSources: null };
 }
 
 export class ImageCopies {
@@ -110,7 +116,7 @@ export class ImageCopies {
     const sources = search && reference !== "" ? await this.#sourcesFor(reference, node) : known;
     if (sources.length === 0) return "";
     try {
-      const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
+      const work = copyWork(reference);
       return (await this.#copy(sources, nodeId, work, { signal, report: () => {} })).id;
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
@@ -136,7 +142,7 @@ export class ImageCopies {
     const { images } = await listImages(this.#modules, reference, [from, to], waiter.signal);
     if (images.some((image) => image.nodeId === nodeId)) return;
     const sources = images.filter((image) => isRunnableOn(image, to));
-    const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
+    const work = copyWork(reference);
     if (sources.length > 0) await this.#copy(sources, nodeId, work, waiter);
   }
 
@@ -155,7 +161,7 @@ export class ImageCopies {
     sources: readonly NodeImage[],
     signal: AbortSignal,
   ): Promise<void> {
-    const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
+    const work = copyWork(reference);
     await this.#copy(sources, nodeId, work, { signal, report: () => {} });
   }
 
@@ -170,21 +176,21 @@ export class ImageCopies {
     archive: Archive,
     waiter: Reporter,
   ): Promise<NodeImage> {
-    const work = { image, name: nameIn(reference), isPushed: false, isBuilt: false };
+    const work = { ...copyWork(reference), image };
     return this.#inTurn(nodeId, () => this.#load(nodeId, work, archive, waiter), waiter.signal);
   }
 
   /** Makes a node tag one of its images as a copy, which it keeps while the swarm needs it. */
   async tagOwn(reference: string, image: NodeImage, signal: AbortSignal): Promise<void> {
-    const work = { image, name: nameIn(reference), isPushed: false, isBuilt: true };
+    const work = { ...copyWork(reference), image, isBuilt: true };
     const gone = (): never => {
       throw new SwarmError("not-found", `image ${reference} was removed meanwhile`);
     };
     await this.#load(image.nodeId, work, gone, { signal, report: () => {} });
   }
 
-  /** See `PushImageWork`. Returns the image as the nodes have it. */
-  async push(request: PushImageWork, client: Client): Promise<NodeImage> {
+  /** See `PushImageWork`. Returns the image as the nodes have it. The upload of a `team` gets no layer of another team's image. */
+  async push(request: PushImageWork, client: Client, team?: Team): Promise<NodeImage> {
     const name = nameIn(request.name);
     const copies = request.upload ? [] : (await this.list(request.name, client.signal)).images;
     let image = request.upload ?? lastTagged(copies);
@@ -196,8 +202,10 @@ export class ImageCopies {
     const targets = this.#targets(request, image);
     if (request.nodes.length === 0 && !request.toOneNode) this.#warnOfAbsent(image, client);
     if (request.upload) {
-      const work = { name, isPushed: true, isBuilt: request.toOneNode };
-      const nodeId = targets.shift()?.id ?? "";
+      const first = targets.splice(0, 1);
+      const nodeId = first[0]?.id ?? "";
+      const layerSources = team ? await this.#layerSources(team, first, client.signal) : null;
+      const work = { name, isPushed: true, isBuilt: request.toOneNode, layerSources };
       image = await this.#uploads.receive(image, uploadOf(client), (asked, archive) =>
         this.#load(nodeId, { ...work, image: asked }, archive, client),
       );
@@ -208,7 +216,7 @@ export class ImageCopies {
       this.#copy(
         this.#known.get(id) ?? [],
         node.id,
-        { name, isPushed: true, isBuilt: false },
+        { ...copyWork(request.name), isPushed: true },
         client,
       ).catch((error: unknown) => failures.push(messageOf(error)));
     await Promise.all(targets.map(push));
@@ -216,6 +224,17 @@ export class ImageCopies {
     if (failures.length === 0) return image;
     const text = `${failures.length} of the nodes did not get the image: ${failures[0]}`;
     throw failedPrecondition(text);
+  }
+
+  async #layerSources(
+    team: Team,
+    nodes: readonly Node[],
+    signal: AbortSignal,
+  ): Promise<LayerSources> {
+    const { images } = await listImages(this.#modules, "", nodes, signal);
+    const teams = [...this.#modules.store.view.team.all()];
+    const usable = images.filter((image) => mayUseImage(image, team, teams));
+    return { imageIds: usable.map(({ id, engineId }) => engineId || id) };
   }
 
   #warnOfAbsent(image: NodeImage, { report }: Reporter): void {

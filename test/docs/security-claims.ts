@@ -19,6 +19,7 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
       "gain no privileges through a release's gates, or by aborting a release",
     ],
     ["test/api/access.long.test.ts", "see and change only objects with their label"],
+    ["test/worker/data/load-image.test.ts", "gets no layer of an image that the team may not use"],
     [
       "test/api/rights/ownership.long.test.ts",
       "keep other teams out of their stack and their names, before anything is written",

@@ -56,12 +56,19 @@ async function* loadImage(
 ): AsyncIterable<AccessOutput> {
   const { id = "", layers = [] } = work.image ?? {};
   if (id === "") throw invalid("an image needs an id");
-  const isThere = (await store.list(pinnedTo(work.name, id), signal)).length > 0;
-  const knownLayers = isThere ? 0 : await store.countKnown(layers, signal);
+  // Knowing an id must not be enough for a sender that has to prove its layers.
+  const isThere =
+    !work.layerSources && (await store.list(pinnedTo(work.name, id), signal)).length > 0;
+  const knownLayers = isThere
+    ? 0
+    : await store.countKnown(layers, signal, work.layerSources?.imageIds);
   if (!isThere) yield { kind: "knownLayers", knownLayers };
-  yield inventory({
-    images: [await store.load(work, isThere ? null : input, signal, knownLayers)],
-  });
+  let archive = isThere ? null : input;
+  if (work.layerSources) {
+    const { provenArchive } = await import("../../contract/api/proven-archive.ts");
+    archive = Readable.from(provenArchive(input, layers, knownLayers), { objectMode: false });
+  }
+  yield inventory({ images: [await store.load(work, archive, signal, knownLayers)] });
 }
 
 async function* outputsOf(

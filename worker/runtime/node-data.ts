@@ -27,8 +27,15 @@ export interface ImageStore {
   /** The engine's ids of the images that no registry has and that the leader says are needed. */
   needed(signal: AbortSignal): Promise<readonly string[]>;
   save(id: string, signal: AbortSignal): Promise<Readable>;
-  /** How many of an image's lowest layers can be omitted from the archive for {@link load}. */
-  countKnown(layers: readonly string[], signal: AbortSignal): Promise<number>;
+  /**
+   * How many of an image's lowest layers can be omitted from the archive for {@link load}.
+   * @param among the engine's ids of the only images that count
+   */
+  countKnown(
+    layers: readonly string[],
+    signal: AbortSignal,
+    among?: readonly string[],
+  ): Promise<number>;
   /**
    * Loads the archive, verifies that it is the expected image, and tags it. Without an archive, only tags it.
    * @param known what {@link countKnown} told the sender

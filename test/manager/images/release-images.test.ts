@@ -13,7 +13,13 @@ import { sendImagesAhead } from "../../../manager/images/send-ahead.ts";
 import { ARCHIVE_BYTES_MAX, UNKNOWN_ID } from "../../../manager/images/uploads.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeState, TaskState, type AccessInput } from "../../../proto/generated.ts";
+import {
+  NodeState,
+  TaskState,
+  type AccessInput,
+  type NodeImage,
+  type Team,
+} from "../../../proto/generated.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
@@ -34,6 +40,8 @@ describe("a new build", () => {
   let known: Record<string, number>;
   let loaded: Record<string, string>;
   let exporters: string[];
+  let listed: NodeImage[] = [];
+  let layerSources: readonly string[] | undefined;
   /** The signals of the transfers, if those never end. */
   let stalled: AbortSignal[] | undefined;
   let refuses: (nodeId: string, archive: string) => boolean;
@@ -49,7 +57,10 @@ describe("a new build", () => {
       const built = make("Inventory", { images: [IMAGE] });
       return yield { kind: "inventory", inventory: built };
     }
+    if (work.kind === "listImages")
+      return yield { kind: "inventory", inventory: make("Inventory", { images: listed }) };
     assert.ok(work.kind === "loadImage");
+    layerSources = work.loadImage.layerSources?.imageIds;
     if (stalled?.push(signal)) await abortable(new Promise(() => {}), signal);
     if (!loaded[nodeId] || work.loadImage.image?.id !== IMAGE.id) {
       yield { kind: "knownLayers", knownLayers: known[nodeId]! };
@@ -63,7 +74,7 @@ describe("a new build", () => {
     yield { kind: "inventory", inventory: make("Inventory", { images: [IMAGE] }) };
   };
 
-  async function upload(id = IMAGE.id, data = Buffer.from("upload")) {
+  async function upload(id = IMAGE.id, data = Buffer.from("upload"), team?: Team) {
     async function* inputs(): AsyncIterable<AccessInput> {
       exporters.push("client");
       yield { kind: "data", data };
@@ -71,7 +82,7 @@ describe("a new build", () => {
     }
     const client = { signal: life.signal, inputs: inputs(), report() {}, async send() {} };
     const fields = { name: "shop:1", upload: { ...IMAGE, id }, toOneNode: true };
-    await images.push(make("PushImageWork", fields), client as Client);
+    await images.push(make("PushImageWork", fields), client as Client, team);
   }
 
   const specOf = (image: string) =>
@@ -194,6 +205,31 @@ describe("a new build", () => {
     loaded = {};
     await upload(digest("9"));
     assert.deepEqual(loaded, { a: "upload" });
+  });
+
+  it("of a team may take layers from its own images and from those of no team", async () => {
+    const teamOf = (id: string, digits: string) =>
+      make("Team", {
+        id,
+        spec: make("TeamSpec", { annotations: { name: id, labels: {} } }),
+        images: [...digits].map((one) => one.repeat(12)),
+      });
+    const red = teamOf("red", "ab");
+    await store.update((tx) =>
+      [red, teamOf("blue", "bc")].forEach((one) => tx.create("team", one)),
+    );
+    listed = [
+      { id: digest("3"), configId: digest("a") },
+      { id: digest("b"), tags: ["blue.team.invalid/same:1"] },
+      { id: digest("c") },
+      { id: digest("4"), configId: digest("c") },
+      { id: digest("d"), tags: ["blue.team.invalid/unrecorded:1"] },
+      { id: digest("e"), tags: ["nginx:1.26"] },
+    ].map((one) => make("NodeImage", one));
+    await upload(UNKNOWN_ID, undefined, red);
+    assert.deepEqual(layerSources, [..."3be"].map(digest));
+    await upload();
+    assert.equal(layerSources, undefined);
   });
 
   it("is always uploaded by a team, which has to prove that it has the image", async () => {

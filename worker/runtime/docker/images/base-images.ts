@@ -52,12 +52,23 @@ export class BaseImages {
     this.#modules = modules;
   }
 
+  /** The ids of the images whose layers are compared with those of a new one. */
+  async compared(signal: AbortSignal, among?: readonly string[]): Promise<readonly string[]> {
+    const all = (await this.#modules.engine.list(signal)).map(({ id }) => id);
+    const allowed = new Set(among ?? all);
+    return all.filter((id) => allowed.has(id)).slice(0, COMPARED_MAX);
+  }
+
   /** The image that has most of the lowest `layers`, if any has one. */
-  async find(layers: readonly string[], signal: AbortSignal): Promise<Base | undefined> {
+  async find(
+    layers: readonly string[],
+    signal: AbortSignal,
+    among?: readonly string[],
+  ): Promise<Base | undefined> {
     const { engine } = this.#modules;
     const dirs = engine.contentDirs(await engine.info(signal));
     let best: Base | undefined;
-    for (const { id } of (await engine.list(signal)).slice(0, COMPARED_MAX))
+    for (const id of await this.compared(signal, among))
       for (const { layers: own, manifest } of await configsOf(id, filesIn(dirs))) {
         const most = best?.known.length ?? 0;
         const common = layers.slice(0, countCommon(layers, own.split(",")));

@@ -81,12 +81,16 @@ export class EngineImageStore implements ImageStore {
     return engine.save((await engine.find(id, signal))?.id ?? id, signal);
   }
 
-  async countKnown(layers: readonly string[], signal: AbortSignal): Promise<number> {
+  async countKnown(
+    layers: readonly string[],
+    signal: AbortSignal,
+    among?: readonly string[],
+  ): Promise<number> {
     const { engine } = this.#modules;
     if (usesContainerd(await engine.info(signal)))
-      return (await this.#bases.find(layers, signal))?.known.length ?? 0;
+      return (await this.#bases.find(layers, signal, among))?.known.length ?? 0;
     let most = 0;
-    for (const { id } of (await engine.list(signal)).slice(0, COMPARED_MAX)) {
+    for (const id of await this.#bases.compared(signal, among)) {
       const own = this.#layers.get(id) ?? (await engine.find(id, signal))?.layers ?? [];
       this.#layers.set(id, own);
       most = Math.max(most, countCommon(layers, own));
