@@ -77,6 +77,7 @@ describe("the dashboard's actions for teams", () => {
       (await team()).Quota.map(({ Limit }) => Limit),
       [undefined, 1234567891, 0, undefined, undefined],
     );
+    await run(teamActions(await team())[0]!, { memory: "", tasks: "" });
   });
 
   it("give a stack away only from the owner that was shown", async () => {
