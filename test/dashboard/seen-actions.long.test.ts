@@ -154,7 +154,7 @@ describe("an action in the dashboard applies to what the person saw", function (
     await ask(annsOther, "stacks/shop", "Remove");
     const slow = `trap 'until [ -e ${cluster.root}/may-stop ]; do sleep 1; done; exit' TERM; sleep 3600 & wait`;
     await deploy("shop", { db: SLEEP, web: SLEEP, slow });
-    for (const page of [ann, annsOther]) await refused(page, /shop_slow was changed/);
+    for (const page of [ann, annsOther]) await refused(page, /shop_slow was added/);
     assert.equal(isStopped((await stored("shop_web")).Spec), false);
   });
 
