@@ -1,5 +1,5 @@
 import { deleteFrom } from "../../lib/multimap.ts";
-import { storageAt, type PathLookup } from "../../model/data/bind-sources.ts";
+import { possibleShares, storageAt, type PathLookup } from "../../model/data/bind-sources.ts";
 import { linkedServices } from "../../model/data/linked-services.ts";
 import { sharingOf, type Sharing } from "../../model/data/shared-data.ts";
 import { mustWait } from "../../model/data/volume-policy.ts";
@@ -45,6 +45,8 @@ export interface ClusterFacts extends PathLookup {
   readonly sharing: (task: Task) => Sharing;
   /** The sources of the task's writable mounts that are shared storage on that node. */
   readonly sharesOn: (task: Task, nodeId: string) => readonly string[];
+  /** The sources that {@link ClusterFacts.sharesOn} may give for some node. */
+  readonly possibleShares: (task: Task) => readonly string[];
   readonly node: (id: string) => Node | undefined;
   readonly nodes: () => Iterable<Node>;
   readonly nodeCount: () => number;
@@ -72,6 +74,7 @@ export const NO_FACTS: ClusterFacts = {
   tasksOf: () => [],
   sharing: () => ({ sources: [], separate: [] }),
   sharesOn: () => [],
+  possibleShares: () => [],
   node: () => undefined,
   nodes: () => [],
   nodeCount: () => 0,
@@ -107,6 +110,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     tasksOf: (serviceId) => store.view.task.by("service", serviceId),
     sharing: (task) => sharingOf(task, data),
     sharesOn: (task, nodeId) => storageAt({ ...task, nodeId }, data).shared,
+    possibleShares: (task) => possibleShares(task, [...store.view.node.all()], data),
     node: (id) => store.view.node.get(id),
     nodes: () => store.view.node.all(),
     nodeCount: () => store.view.node.size,

@@ -37,6 +37,11 @@ export function sharedKey({ serviceId }: Task, source: string): string {
   return `${serviceId}/${source}`;
 }
 
+/** Like {@link sharedKey}, for the database servers on one node. */
+export function localKey(task: Task, key: string, nodeId: string): string {
+  return `${nodeId}@${sharedKey(task, key)}`;
+}
+
 /** Whether the task serves a database from files that other replicas of its service could use too. */
 export function isDatabaseServer(task: Task): boolean {
   return commonDatabaseFiles(task).length > 0;
@@ -247,10 +252,11 @@ export class NodeInfo {
 
   #useDatabaseFiles(task: Task, sign: 1 | -1): void {
     const user = { nodeId: this.id, readOnly: false, slot: task.slot };
-    for (const { key } of commonDatabaseFiles(task)) {
-      if (sign > 0) this.use.add(sharedKey(task, key), task.id, user);
-      else this.use.remove(sharedKey(task, key), task.id, this.id);
-    }
+    for (const { key } of commonDatabaseFiles(task))
+      for (const id of [sharedKey(task, key), localKey(task, key, this.id)]) {
+        if (sign > 0) this.use.add(id, task.id, user);
+        else this.use.remove(id, task.id, this.id);
+      }
   }
 
   #useVolumes(task: Task, sign: 1 | -1): void {

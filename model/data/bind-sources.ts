@@ -8,7 +8,7 @@ import {
   type Task,
   type TaskSpec,
 } from "../../proto/generated.ts";
-import { hostPathOf, storageOf, type Site, type Storage } from "./task-storage.ts";
+import { hostPathOf, isSharedCopy, storageOf, type Site, type Storage } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { nodeScopeOf, volumeAt } from "./volume-mounts.ts";
 import { taskMounts } from "../workload.ts";
@@ -126,6 +126,26 @@ export function storageAt(task: Task, lookup: VolumeLookup, spec = task.spec): S
         .find(({ nodeId }) => nodeId === task.nodeId),
   };
   return storageOf(spec, site);
+}
+
+/** The sources that {@link storageAt} may call shared on one of `nodes`. It costs one pass over the nodes, not one for each. */
+export function possibleShares(
+  task: Task,
+  nodes: readonly Node[],
+  lookup: VolumeLookup,
+): readonly string[] {
+  const site: Site = {
+    bindSource: (source) => {
+      const path = askedPath(source);
+      const reported = nodes.values().map((node) => reportOn(node, path));
+      return onNetwork(path, lookup) ?? reported.find((report) => report?.isNetwork);
+    },
+    copy: (source) =>
+      lookup
+        .copies(volumeAt(source, task, nodeScopeOf(undefined)))
+        .find((copy) => isSharedCopy(copy, task.spec)),
+  };
+  return storageOf(task.spec, site).shared;
 }
 
 export interface MissingSource {

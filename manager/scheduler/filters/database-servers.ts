@@ -6,36 +6,49 @@ import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import { oneServerFiles } from "../../../model/data/database-servers.ts";
 import { isOff } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
-import { isDatabaseServer, sharedKey, type NodeInfo } from "../node-info.ts";
+import type { VolumeUser } from "../cluster-facts.ts";
+import { isDatabaseServer, localKey, sharedKey, type NodeInfo } from "../node-info.ts";
 import { nodes, type Filter } from "./filter.ts";
 
-/** The source on which the task would be a second server if it ran on that node; undefined if there is none. */
-function takenSource(task: Task, { id, facts, use }: NodeInfo): string | undefined {
-  const isShare = (source: string, nodeId: string): boolean =>
-    !source.includes(".Node.") && facts.sharesOn(task, nodeId).includes(source);
+/**
+ * The source on which the task would be a second server if it ran on that node; undefined if there is none.
+ * @param shares the task's `ClusterFacts.possibleShares`. Servers on other nodes are looked at only for these.
+ */
+function takenSource(
+  task: Task,
+  { id, facts, use }: NodeInfo,
+  shares: readonly string[],
+): string | undefined {
   // The task of a forecast has the labels of a spec that is not stored yet.
   if (oneServerFiles(task, { annotations: task.serviceAnnotations }).length === 0) return undefined;
-  return oneServerFiles(task, facts.serviceSpec(task.serviceId)).find(({ key, source }) =>
+  // The stop rule orders the tasks of one slot.
+  const rivalsAt = (key: string): IteratorObject<VolumeUser> =>
     use
-      .of(sharedKey(task, key))
+      .of(key)
       .values()
-      .some(({ slot, nodeId }) => {
-        // The stop rule orders the tasks of one slot.
-        if ((slot || nodeId) === (task.slot || id)) return false;
-        if (nodeId === id) return true;
-        // One node's report is enough: a file server has on its own disk what the others mount.
-        return !isOff(facts.node(nodeId)) && (isShare(source, id) || isShare(source, nodeId));
-      }),
-  )?.source;
+      .filter(({ slot, nodeId }) => (slot || nodeId) !== (task.slot || id));
+  return oneServerFiles(task, facts.serviceSpec(task.serviceId)).find(({ key, source }) => {
+    if (rivalsAt(localKey(task, key, id)).some(() => true)) return true;
+    if (!shares.includes(source) || source.includes(".Node.")) return false;
+    const isShareOn = (nodeId: string): boolean => facts.sharesOn(task, nodeId).includes(source);
+    // One node's report is enough: a file server has on its own disk what the others mount.
+    return rivalsAt(sharedKey(task, key)).some(
+      ({ nodeId }) => !isOff(facts.node(nodeId)) && (isShareOn(id) || isShareOn(nodeId)),
+    );
+  })?.source;
 }
 
 export const databaseServerFilter: Filter = {
   name: "database-server",
   about: "node",
-  prepare: (task) =>
-    isDatabaseServer(task) ? (info) => takenSource(task, info) === undefined : undefined,
+  prepare(task) {
+    if (!isDatabaseServer(task)) return undefined;
+    let shares: readonly string[] | undefined;
+    return (info) =>
+      takenSource(task, info, (shares ??= info.facts.possibleShares(task))) === undefined;
+  },
   shortages(task, info) {
-    const source = takenSource(task, info);
+    const source = takenSource(task, info, info.facts.possibleShares(task));
     if (source === undefined) return [];
     const name = info.facts.serviceSpec(task.serviceId)?.annotations?.name ?? "";
     return [

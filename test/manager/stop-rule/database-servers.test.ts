@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import { factsOf } from "../../../manager/scheduler/cluster-facts.ts";
+import { databaseServerFilter } from "../../../manager/scheduler/filters/database-servers.ts";
+import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { checkServiceWrites } from "../../../manager/store/service-guards.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
@@ -119,6 +123,33 @@ describe("replicas of a database with one name for their files", () => {
     const own = replicas(volume("own-{{.Task.Slot}}"));
     await cluster.add("own", 4, { task: own.task });
     assert.equal(cluster.running("own").length, 4);
+  });
+
+  it("are placed without comparing each node with each server, unless some node reports a share", async () => {
+    cluster = await RuleCluster.open(3, "wait");
+    await cluster.add("db", 2, replicas(volume("rows")));
+    const { store } = cluster.harness;
+    const nodes = new NodeSet({ ...factsOf(store), sharesOn: () => assert.fail("compared") });
+    for (const node of store.view.node.all())
+      nodes.putNode(node, store.view.task.by("node", node.id));
+    const check = databaseServerFilter.prepare({ ...cluster.running("db")[0]!, slot: 3 })!;
+    assert.equal([...nodes.all()].filter(check).length, 1);
+  });
+
+  it("run one server on a volume that is a share by its record alone", async () => {
+    cluster = await RuleCluster.open(2, "start-empty");
+    await cluster.add("db", 1, replicas(volume("rows")));
+    const [nodeId = ""] = cluster.nodes("db");
+    const name = { runtime: "docker", name: "rows" };
+    const copy = { ...name, id: copyId(nodeId, name), nodeId, isRemote: true, isPresent: true };
+    await cluster.harness.store.update((tx) => tx.create("volumeCopy", make("VolumeCopy", copy)));
+    await cluster.harness.respec(
+      "db",
+      (spec) => ({ ...spec, replicated: { replicas: 2 } }) as ServiceSpec,
+    );
+    await cluster.pass(10);
+    assert.deepEqual(cluster.nodes("db"), [nodeId]);
+    assert.match(cluster.waiting("db")?.status?.err ?? "", /same files on 2 nodes/);
   });
 
   it("do not meet on the node that is left", async () => {
