@@ -73,11 +73,15 @@ const KINDS: Readonly<Record<string, Kind>> = {
 
 const LAUNCHER = /^((ba)?sh|exec|docker-entrypoint\.sh|-e?c|)$/;
 
+const OWN_DIRECTORY = /\{\{\.Task\.(Slot|ID|Name)\}\}/;
+
 export interface Database {
   readonly name: string;
   readonly container: string;
   /** The mount with its data; undefined if it has none. */
   readonly data: DataDirectory | undefined;
+  /** Whether a variable gives each replica its own data directory, as `PGDATA=/data/{{.Task.Slot}}` does. */
+  readonly hasOwnDirectory: boolean;
 }
 
 export interface DataDirectory {
@@ -160,21 +164,34 @@ function findDatabases(spec: ServiceSpec): readonly Database[] {
     const settings = ["", ...Command, ...Args, ...Env].join(" ");
     // The tag of an extension's image begins with its own version, as in `2.23.0-pg18`.
     const [, major = ""] = /\bpg(\d+)/.exec(tag) ?? /^(\d+)/.exec(tag) ?? [];
-    return { name, container, data: dataOf(kind, { settings, major }, Mounts) };
+    // Templates are expanded in variables, but not in a command.
+    const directory = kind.setting.exec(settings)?.[1] ?? "";
+    const hasOwnDirectory =
+      OWN_DIRECTORY.test(directory) && Env.some((one) => one.endsWith(`=${directory}`));
+    return { name, container, data: dataOf(kind, { settings, major }, Mounts), hasOwnDirectory };
   });
 }
 
 /** The templates with which two replicas of a service get different sources. */
-export const PER_REPLICA = /\{\{.*\.Task\./;
+const PER_REPLICA = /\{\{.*\.Task\./;
 
-/** What another server must not use. It leaves out the sources that match `own`, by default all templates. */
-export function databaseFilesOf(
-  spec: ServiceSpec,
-  own: RegExp = /\{\{/,
-): readonly Pick<DataDirectory, "key" | "source">[] {
-  return databasesIn(spec).flatMap(({ name, data }) =>
+type Files = readonly Pick<DataDirectory, "key" | "source">[];
+
+function filesOf(databases: readonly Database[], own: RegExp): Files {
+  return databases.flatMap(({ name, data }) =>
     data && !own.test(data.source) ? { key: `${name} ${data.key}`, source: data.source } : [],
   );
+}
+
+/** What another server must not use. It leaves out the sources with a template. */
+export function databaseFilesOf(spec: ServiceSpec): Files {
+  return filesOf(databasesIn(spec), /\{\{/);
+}
+
+/** The files that all replicas of the service on one node would serve. */
+export function commonFilesOf(spec: ServiceSpec): Files {
+  const common = databasesIn(spec).filter(({ hasOwnDirectory }) => !hasOwnDirectory);
+  return filesOf(common, PER_REPLICA);
 }
 
 /** The service's replicas, or as many as its autoscaler may give it. */

@@ -7,13 +7,7 @@ import { DEPENDS_LABEL, SCHEDULE_LABEL, SHARES_DATA_LABEL } from "./api/labels.t
 import type { ServiceSpec } from "./api/service-types.ts";
 import { containersIn } from "./api/extra-containers.ts";
 import { commonSource, rivalKeysOf, serverFilesOf, serverKeysOf } from "./database-files.ts";
-import {
-  areKeptApart,
-  databaseFilesOf,
-  keepsRunning,
-  mostReplicas,
-  PER_REPLICA,
-} from "./database.ts";
+import { areKeptApart, commonFilesOf, keepsRunning, mostReplicas } from "./database.ts";
 import { isOnDisk } from "./local-volume.ts";
 import { isInComposeMode } from "./views/mode.ts";
 import { wantsNoTasks } from "./views/stopped.ts";
@@ -74,13 +68,11 @@ function isShare(spec: ServiceSpec, source: string): boolean {
   });
 }
 
-function replicatedFiles(spec: ServiceSpec): ReturnType<typeof databaseFilesOf> {
+function replicatedFiles(spec: ServiceSpec): ReturnType<typeof commonFilesOf> {
   const isSeveral = mostReplicas(spec) > 1;
   if (!isSeveral && !spec.Mode?.Global) return [];
   const mayMeet = isSeveral && spec.TaskTemplate.Placement?.MaxReplicas !== 1;
-  return databaseFilesOf(spec, PER_REPLICA).filter(
-    ({ source }) => mayMeet || isShare(spec, source),
-  );
+  return commonFilesOf(spec).filter(({ source }) => mayMeet || isShare(spec, source));
 }
 
 /**

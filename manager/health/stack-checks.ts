@@ -2,7 +2,7 @@ import { serviceName } from "../../contract/views/swarm.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
 import { serverFilesOf } from "../../contract/database-files.ts";
-import { databaseFilesOf, keepsRunning, PER_REPLICA } from "../../contract/database.ts";
+import { commonFilesOf, keepsRunning } from "../../contract/database.ts";
 import { secondServers } from "../../contract/second-server.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { isInComposeMode } from "../../contract/views/mode.ts";
@@ -148,7 +148,7 @@ export const duplicateDatabaseServers: Check = (facts) => {
     },
   );
   const entries = servers.flatMap((service) =>
-    databaseFilesOf(service.Spec, PER_REPLICA).map(({ source }) => ({ source, service })),
+    commonFilesOf(service.Spec).map(({ source }) => ({ source, service })),
   );
   const replicas = entries.flatMap(({ service, source }): readonly KnownFinding[] => {
     const [name, nodeId] = [serviceName(service), service.ServiceStatus?.SharedNodeID];

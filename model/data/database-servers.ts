@@ -3,7 +3,7 @@ import { SIDECARS, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts
 import { DEPENDS_LABEL, SCHEDULE_LABEL, STOPPED_LABEL } from "../../contract/api/labels.ts";
 import type * as Docker from "../../contract/api/service-types.ts";
 import { serverFilesOf, type ServerFiles } from "../../contract/database-files.ts";
-import { databaseFilesOf, PER_REPLICA } from "../../contract/database.ts";
+import { commonFilesOf, databaseFilesOf } from "../../contract/database.ts";
 import { AUTOSCALE } from "../../contract/options/autoscale.ts";
 import { DEPENDENCIES } from "../../contract/options/values.ts";
 import { sharesWith } from "../../contract/second-server.ts";
@@ -68,7 +68,7 @@ export function servesDatabase({ spec }: Pick<Service, "spec">): boolean {
   return spec !== null && databaseFilesOf(serverSpecOf(spec)).length > 0;
 }
 
-type CommonFiles = ReturnType<typeof databaseFilesOf>;
+type CommonFiles = ReturnType<typeof commonFilesOf>;
 
 const NO_FILES: CommonFiles = [];
 const commonFiles = new WeakMap<TaskSpec, CommonFiles>();
@@ -78,7 +78,7 @@ export function commonDatabaseFiles({ spec: task }: Pick<Task, "spec">): CommonF
   if (!task) return NO_FILES;
   return commonFiles.getOrInsertComputed(task, () =>
     hasMounts(task)
-      ? databaseFilesOf(serverSpecOf(make("ServiceSpec", { task })), PER_REPLICA).filter(
+      ? commonFilesOf(serverSpecOf(make("ServiceSpec", { task }))).filter(
           // Replicas may get different cluster volumes of a group.
           ({ source }) => !source.startsWith("group:"),
         )

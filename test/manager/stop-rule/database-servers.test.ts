@@ -125,6 +125,18 @@ describe("replicas of a database with one name for their files", () => {
     assert.equal(cluster.running("own").length, 4);
   });
 
+  for (const [how, fields, count] of [
+    ["all run if a variable", { env: ["PGDATA=/pg/{{.Task.Slot}}"] }, 2],
+    ["run one server if only an unexpanded argument", { args: ["-D", "/pg/{{.Task.Slot}}"] }, 1],
+  ] as const)
+    it(`${how} gives each a directory of its own`, async () => {
+      cluster = await RuleCluster.open(1, "wait");
+      const mounts = [{ ...volume("rows"), target: "/pg" }];
+      const container = make("ContainerSpec", { image: "postgres", mounts, ...fields });
+      await cluster.add("db", 2, { task: taskWith([], { container }) });
+      assert.equal(cluster.running("db").length, count);
+    });
+
   it("are placed without comparing each node with each server, unless some node reports a share", async () => {
     cluster = await RuleCluster.open(3, "wait");
     await cluster.add("db", 2, replicas(volume("rows")));
