@@ -1,6 +1,6 @@
 import { unknownNodeError } from "../../ca/removed-node.ts";
 import { isDeepStrictEqual } from "node:util";
-import { askedPaths, bindSourcesOf } from "../../model/data/bind-sources.ts";
+import { askedPaths, reportedPathsOf } from "../../model/data/bind-sources.ts";
 import { trustedRoots } from "../../ca/rotation.ts";
 import { unsupportedRelease } from "../../contract/baseline.ts";
 import { onAbort } from "../../lib/abort.ts";
@@ -442,6 +442,8 @@ function changesBindSources({
   object,
   old,
 }: StoreEvent & { readonly kind: "service" }): boolean {
-  if (change !== ChangeKind.UPDATE || !old) return bindSourcesOf(object).length > 0;
-  return old.spec !== object.spec && !isDeepStrictEqual(bindSourcesOf(old), bindSourcesOf(object));
+  if (change !== ChangeKind.UPDATE || !old) return reportedPathsOf(object).length > 0;
+  return (
+    old.spec !== object.spec && !isDeepStrictEqual(reportedPathsOf(old), reportedPathsOf(object))
+  );
 }

@@ -8,6 +8,7 @@ import {
   type Task,
   type TaskSpec,
 } from "../../proto/generated.ts";
+import { commonDatabaseFiles } from "./database-servers.ts";
 import { hostPathOf, isSharedCopy, storageOf, type Site, type Storage } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { nodeScopeOf, volumeAt } from "./volume-mounts.ts";
@@ -26,10 +27,17 @@ function pathsOf(mounts: readonly Mount[]): readonly string[] {
   return [...new Set(mounts.map((mount) => askedPath(hostPathOf(mount))))].filter(Boolean);
 }
 
-/** The paths that nodes report on for the service. A global service needs none, since its tasks run on every node regardless. */
+/** The paths that decide where the tasks of the service go. A global service has none, since its tasks have their nodes. */
 export function bindSourcesOf({ spec }: Service): readonly string[] {
   const isPlaced = spec?.mode === "replicated" || spec?.mode === "replicatedJob";
   return isPlaced ? pathsOf(taskMounts(spec.task)) : [];
+}
+
+/** The paths that nodes report on for the service. Those of a global database tell whether its servers would meet on a share. */
+export function reportedPathsOf(service: Service): readonly string[] {
+  const { spec } = service;
+  if (spec?.mode !== "global") return bindSourcesOf(service);
+  return commonDatabaseFiles({ spec: spec.task }).length > 0 ? pathsOf(taskMounts(spec.task)) : [];
 }
 
 /** The directories above a path, without the root. */
@@ -61,7 +69,7 @@ export function askedPaths(services: Iterable<Service>): readonly string[] {
   const byAge = [...services].sort(
     (a, b) => (a.meta?.createdAtMs ?? 0) - (b.meta?.createdAtMs ?? 0) || (a.id < b.id ? -1 : 1),
   );
-  return [...new Set(byAge.flatMap(bindSourcesOf))].slice(0, BIND_SOURCES_MAX);
+  return [...new Set(byAge.flatMap(reportedPathsOf))].slice(0, BIND_SOURCES_MAX);
 }
 
 const reports = new WeakMap<object, ReadonlyMap<string, BindSource>>();

@@ -3,7 +3,7 @@
  * sources, and where the services run that it has to share a node with (its linked services).
  */
 import { createdPaths, STACK_LABEL } from "../../../contract/api/labels.ts";
-import { bindSourcesOf, owesReport } from "../../../model/data/bind-sources.ts";
+import { reportedPathsOf, owesReport } from "../../../model/data/bind-sources.ts";
 import { nodeOfService } from "../../../model/data/first-node.ts";
 import { hasOneNode, linkedServices, machineGroupOf } from "../../../model/data/linked-services.ts";
 import { isSilent } from "../../../model/task-state.ts";
@@ -38,7 +38,7 @@ function awaitsReports({ service, now, timeline }: ServiceContext, view: StoreVi
   // An update that has begun has waited already.
   if (service.updateStatus) return false;
   if (now >= timeline.at(service.meta?.updatedAtMs ?? 0) + REPORTS_WAIT_MS) return false;
-  const paths = bindSourcesOf(service);
+  const paths = reportedPathsOf(service);
   if (paths.length === 0) return false;
   for (const node of view.node.all()) if (!isSilent(node) && owesReport(node, paths)) return true;
   return false;

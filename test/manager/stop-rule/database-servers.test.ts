@@ -4,6 +4,7 @@ import { factsOf } from "../../../manager/scheduler/cluster-facts.ts";
 import { databaseServerFilter } from "../../../manager/scheduler/filters/database-servers.ts";
 import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { checkServiceWrites } from "../../../manager/store/service-guards.ts";
+import { askedPaths } from "../../../model/data/bind-sources.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -216,6 +217,21 @@ describe("replicas of a database with one name for their files", () => {
         /^update paused .*another replica's database server/,
       );
     });
+
+  it("of a global service wait until the nodes, which are asked, have reported the share", async () => {
+    cluster = await RuleCluster.open(3, "wait");
+    await cluster.report("/other", "empty", "empty", "empty");
+    const global = { mode: "global", global: {} } as const;
+    await cluster.add("agent", 3, { task: taskWith([bind("/srv/agent")]), ...global });
+    await cluster.harness.add(
+      aService("db", { spec: { ...replicas(bind("/mnt/db")), ...global } }),
+    );
+    await cluster.pass(1);
+    assert.deepEqual(askedPaths(cluster.harness.store.view.service.all()), ["/mnt/db"]);
+    await cluster.report("/mnt/db", "network", "network", "network");
+    await cluster.pass(10);
+    assert.equal(cluster.running("db").length, 1);
+  });
 
   it("keep the server when they are scaled to one", async () => {
     await openWithShare();
