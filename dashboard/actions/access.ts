@@ -224,9 +224,11 @@ export function invite(teams: readonly Team[]): Action {
         Role: values("role") ? Role : undefined,
         Lifetime: lifetimeOf(values),
       };
-      const { Token } = await tellingEndedTokens(api, body, onWarning, () =>
-        send(api, "POST /skep/v1/invitations", { body }),
-      );
+      const create = () => send(api, "POST /skep/v1/invitations", { body });
+      // An invitation without a role takes none away.
+      const { Token } = await (body.Role
+        ? tellingEndedTokens(api, body, onWarning, create)
+        : create());
       onNext(Token);
       onWarning(
         `Send this to ${body.User} in private, to paste into "swarm login" or ${dashboardOf(Token)}`,

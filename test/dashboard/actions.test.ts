@@ -19,6 +19,7 @@ import { adviceParts } from "../../dashboard/core/advice.ts";
 import { base64Of, plainText } from "../../dashboard/core/text.ts";
 import { lastMinutes } from "../../dashboard/core/time-range.ts";
 import { systemClock } from "../../lib/clock.ts";
+import { make } from "../../proto/codec.ts";
 import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
 import { at, findingsIn, MINUTE, node, service, swarm } from "../fakes/lists.ts";
 
@@ -54,6 +55,21 @@ describe("the dashboard's actions for teams", () => {
     const bindings = await send(rig.admin, "GET /skep/v1/role-bindings");
     const roles = bindings.flatMap(({ User, Role }) => (User === "vic" ? Role : []));
     assert.deepEqual(roles, ["viewer", "viewer"]);
+  });
+
+  it("do not warn of older tokens at an invitation that changes no role", async () => {
+    const spec = make("AccessTokenSpec", { user: "old", grant: { role: "viewer", team: "" } });
+    const fields = { id: "old", spec, digest: "old", expiresAtMs: systemClock.now() + MINUTE };
+    await rig.cluster.store.update((tx) => tx.create("accessToken", make("AccessToken", fields)));
+    const told: string[] = [];
+    const work: Partial<ActionWork> = {
+      api: rig.admin,
+      onNext() {},
+      onWarning: (one) => void told.push(one),
+    };
+    const entered: Record<string, string> = { name: "vic", team: "*", days: "1" };
+    await invite([]).run((name) => entered[name] ?? "", work as ActionWork);
+    assert.match(told.join(), /^Send this to vic/);
   });
 
   it("warn before the last admin loses that role", async () => {
