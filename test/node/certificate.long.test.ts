@@ -106,7 +106,7 @@ describe("a manager started again without a usable certificate", () => {
     assert.ok(ahead.notBeforeMs > systemClock.now());
     lines = [];
     await start();
-    await isItself(/swarm-node\.crt .*clock/);
+    await isItself(/clock .*swarm-node\.crt is valid only from/);
   });
 
   /** Turns autolock on or off. Resolves with the key when the state on disk is locked or unlocked accordingly. */
