@@ -146,7 +146,8 @@ describe("a project in the dashboard", function () {
     await confirm("swarm stop -p shop");
     assert.deepEqual(await running(), []);
     await health("stopped");
-    assert.equal(await page.locator(".member .state.good").count(), 0);
+    // The health and the tasks are separate reads.
+    await page.locator(".member .state.good").first().waitFor({ state: "detached" });
 
     // An action on services that the page has not read again would be refused.
     await button("Stop").waitFor({ state: "detached" });

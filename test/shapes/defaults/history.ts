@@ -30,7 +30,7 @@ const BACKUP_MAX_MS = 300_000;
 /** A backup that is due has begun and ended by then, unless something is wrong. */
 const NIGHT_MS = 20_000;
 /** The leader looks for sets on demoted managers every 10 s, and then moves them. */
-const WITHDRAWAL_MAX_MS = 15_000;
+const RELOCATION_MAX_MS = 15_000;
 
 export interface DefaultsSetup extends Setup<DatabaseName> {
   readonly way: WayName;
@@ -175,12 +175,12 @@ export class DefaultsHistory extends History {
   /** Without a choice by the user, the database must run again with all its rows, and the next night must save them. */
   protected override async heal(): Promise<void> {
     await this.#restoreRoles();
-    const withdrawnAtMs = this.cluster.nowMs + WITHDRAWAL_MAX_MS;
     await super.heal();
     this.rows.audit();
     if (this.#mount.isVolume) await this.#demandBackups();
     this.#demandOneMoment();
-    await this.cluster.sleep(Math.max(0, withdrawnAtMs - this.cluster.nowMs));
+    // A relocation yields to backups, so its time begins after them.
+    await this.cluster.sleep(RELOCATION_MAX_MS);
     this.#files.clear();
     this.look();
   }

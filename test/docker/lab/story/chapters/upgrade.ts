@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { removeLibatomic } from "../../../../lab/libatomic.ts";
-import type { Machine } from "../../../../lab/machine.ts";
 import { buildServerPackage } from "../../../../lab/server-package.ts";
 import { DOMAIN } from "../../../../lab/team.ts";
 import { LAST_RELEASE, releaseNode, useRelease } from "../../../../system/releases.ts";
@@ -42,11 +41,14 @@ export function upgrade(story: Story): void {
       const upgrade = "swarm upgrade --package ~/skep_*.deb";
       // The old command checks nothing in advance, so the package says it.
       assert.match(await story.type(upgrade, 1), /Next: apt install libatomic1/);
-      const [first, second, last] = nodes as readonly [Machine, Machine, Machine];
-      for (const node of [first, second]) await node.run("apt-get install libatomic1");
+      const last = nodes.at(-1)!;
+      for (const node of nodes.slice(0, -1)) await node.run("apt-get install libatomic1");
       assert.match(
         await story.type(`dpkg -i ~/skep_*.deb && ${upgrade}`, 1),
-        /nothing was changed.*\n +machine3: it lacks the library libatomic.*\n +Next: apt install libatomic1$/m,
+        new RegExp(
+          `nothing was changed.*\n +machine${nodes.length}: it lacks the library libatomic.*\n +Next: apt install libatomic1$`,
+          "m",
+        ),
       );
       await last.copy([deb]);
       assert.match((await last.try("dpkg -i skep_*.deb")).err, /libatomic1 is not installed/);
