@@ -8,6 +8,7 @@ import { openThread } from "../../../raft/shell/open-raft.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { RaftGroup, type OpenRaft, type TestMember } from "../../fakes/raft-group.ts";
 import { skipWhere } from "../../skip-where.ts";
+import { isSwarmError } from "../../../lib/errors.ts";
 import { assertError } from "../../assert-error.ts";
 
 const run = promisify(execFile);
@@ -88,8 +89,17 @@ describe("a Raft member on a disk that is full", function () {
     await propose("without it");
     await group.agree(lines, others());
 
-    // It cannot start either until the disk has room.
-    await assert.rejects(group.restart(member()), { code: "exhausted" });
+    // It cannot start either until the disk has room. A failed member keeps the log's lock until its thread has ended.
+    const refusal = await eventually(
+      "the log is no longer locked",
+      () =>
+        group.restart(member()).then(
+          () => "it has started",
+          (error: unknown) => (isSwarmError(error, "failed-precondition") ? undefined : error),
+        ),
+      WAIT_MS,
+    );
+    assertError(refusal, { code: "exhausted" });
     await rm(join(mount, "ballast"));
     await group.restart(member());
     await propose("after");

@@ -42,7 +42,8 @@ const FLAGS: Readonly<Record<string, string>> = {
   "bind-options":
     "--mount type=bind,source={dir},target=/host,readonly,bind-nonrecursive " +
     "--mount type=bind,source=/proc,target=/host-proc,bind-propagation=private",
-  volume: "--mount type=volume,source=data,target=/data --mount target=/anonymous",
+  // Except at a path for temporary files, Skep names a volume without a source (docs/docker.md).
+  volume: "--mount type=volume,source=data,target=/data --mount target=/var/cache/anonymous",
   "volume-options":
     "--mount type=volume,source=data-{{.Task.Slot}},target=/data,volume-nocopy,readonly," +
     "volume-label=x=y,volume-driver=local,volume-opt=type=tmpfs,volume-opt=device=tmpfs",

@@ -16,7 +16,7 @@ const FILE = `services:
 secrets: { pw: { file: pw.txt } }
 networks: { bridge: { external: true } }
 `;
-const STOCK_FILE = `services: { web: { ${COMMON}, networks: [bridge] } }
+const STOCK_FILE = `services: { web: { ${COMMON}, networks: [bridge], volumes: [/shared] } }
 networks: { bridge: { external: true } }
 `;
 

@@ -212,7 +212,7 @@ describe("a new build", () => {
       make("Team", {
         id,
         spec: make("TeamSpec", { annotations: { name: id, labels: {} } }),
-        images: [...digits].map((one) => one.repeat(12)),
+        images: digits.split("").map((one) => one.repeat(12)),
       });
     const red = teamOf("red", "ab");
     await store.update((tx) =>
@@ -227,7 +227,7 @@ describe("a new build", () => {
       { id: digest("e"), tags: ["nginx:1.26"] },
     ].map((one) => make("NodeImage", one));
     await upload(UNKNOWN_ID, undefined, red);
-    assert.deepEqual(layerSources, [..."3be"].map(digest));
+    assert.deepEqual(layerSources, "3be".split("").map(digest));
     await upload();
     assert.equal(layerSources, undefined);
   });
