@@ -5,6 +5,7 @@ import { NodeAvailability, type Node } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
 import { reconcileSlots } from "./reconcile-slots.ts";
+import { lastGood } from "./release.ts";
 import { mayRestart } from "./restart-policy.ts";
 import { contextAt, placeTask, type ServiceContext } from "./service-context.ts";
 import { BY_NODE, newestTask, slotAt, type Slot } from "./slot.ts";
@@ -28,6 +29,7 @@ export function planGlobal(
   const kept: Slot[] = [];
   const resting: Slot[] = [];
   const excluded: Slot[] = [];
+  const isInSteps = lastGood(ctx.service) !== undefined;
   for (const node of view.node.all()) {
     if (ctx.service.holds.some(({ nodeId }) => nodeId === node.id)) continue;
     const slot = slotAt(slots, BY_NODE, node.id);
@@ -36,7 +38,10 @@ export function planGlobal(
     else if (node.spec?.availability === NodeAvailability.PAUSE || isLost(node)) {
       planPaused(own, slot, draft);
       if (slot.wanted.length > 0) resting.push(slot);
-    } else (own === ctx || belongsOn(ctx, node) ? kept : excluded).push(fill(own, slot, draft));
+    } else
+      (own !== ctx && isInSteps && !belongsOn(ctx, node) ? excluded : kept).push(
+        fill(own, slot, draft),
+      );
   }
   for (const slot of slots.values()) if (!view.node.get(slot.nodeId)) forget(slot, draft);
   reconcileSlots(ctx, { ...unsorted(kept), resting, excluded }, draft);

@@ -25,7 +25,7 @@ export interface SortedSlots {
    * nodes.
    */
   readonly resting?: readonly Slot[];
-  /** Additional slots that keep the last good spec until the update ends: those of a global service on nodes that the new spec excludes. */
+  /** Additional slots that keep the last good spec during a release in steps: those of a global service on nodes that the new spec excludes. */
   readonly excluded?: readonly Slot[];
 }
 
