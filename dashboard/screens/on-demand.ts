@@ -7,6 +7,7 @@ export { ImagesScreen } from "./images.tsx";
 export { JobsScreen } from "./jobs.tsx";
 export { ManagersScreen } from "./managers.tsx";
 export { NetworksScreen } from "./networks.tsx";
+export { NodeScreen, NodesScreen } from "./nodes.tsx";
 export { NotificationsScreen } from "./notifications.tsx";
 export { ObjectsScreen } from "./objects.tsx";
 export { StackEditorScreen } from "./stack-editor.tsx";

@@ -7,7 +7,6 @@ import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";
 import { Title } from "../ui/layout.tsx";
 import { onDemand } from "../ui/on-demand.tsx";
-import { NodeScreen, NodesScreen } from "./nodes.tsx";
 import { OverviewScreen } from "./overview.tsx";
 import { ServiceScreen } from "./service.tsx";
 import { ServicesScreen } from "./services.tsx";
@@ -20,6 +19,8 @@ const ImagesScreen = onDemand(async () => (await import("./on-demand.ts")).Image
 const JobsScreen = onDemand(async () => (await import("./on-demand.ts")).JobsScreen);
 const ManagersScreen = onDemand(async () => (await import("./on-demand.ts")).ManagersScreen);
 const NetworksScreen = onDemand(async () => (await import("./on-demand.ts")).NetworksScreen);
+const NodeScreen = onDemand(async () => (await import("./on-demand.ts")).NodeScreen);
+const NodesScreen = onDemand(async () => (await import("./on-demand.ts")).NodesScreen);
 const NotificationsScreen = onDemand(
   async () => (await import("./on-demand.ts")).NotificationsScreen,
 );
