@@ -10,8 +10,10 @@ export function failureLog(
   log.error = (fields: unknown) => {
     const { err, loop = "", kind } = fields as { err?: unknown; loop?: string; kind?: string };
     // A step of the clock makes nightly backups due, and they rightly fail while nodes do.
-    if (!(mayFailBackups && kind === "backup"))
-      onError(err ?? new Error(JSON.stringify(fields)), loop);
+    if (mayFailBackups && kind === "backup") return;
+    // A member that has gone back in time names its witness and no error, which a simulation may expect.
+    const hasGoneBack = Object.hasOwn(fields as object, "witness");
+    onError(hasGoneBack ? err : (err ?? new Error(JSON.stringify(fields))), loop);
   };
   return log;
 }

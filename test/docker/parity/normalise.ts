@@ -73,6 +73,8 @@ export function normal(value: unknown, learned: Learned): unknown {
     if (LEFT_OUT.has(name) || isAddressUse(name, item)) return [];
     // Skep adds how a node encrypts.
     if (["LacksEncryption", "PlainPeers"].includes(name) && "State" in value) return [];
+    // Skep adds what a later request can name as the state that its user has seen.
+    if (name === "Fingerprints" && "ServiceStatus" in value) return [];
     // Skep adds why a task waits.
     if (name === "Waiting" && "DesiredState" in value) return [];
     // Skep's managers add their defaults for data and encryption to `/info`.
