@@ -82,7 +82,8 @@ describe("a member's certificate", () => {
     await home.stop();
 
     // This manager only signs certificates, so no session can tell the worker about it.
-    await using ca = await openCaCluster({ state: { cluster, nodes, material } });
+    // Its clock is the worker's, which takes only a certificate that is valid by that clock.
+    await using ca = await openCaCluster({ state: { cluster, nodes, material }, clock });
     aheadMs = YEAR_MS;
     await eventually("it is cut off", () => /expired/.test(worker.node.localState().error));
     tls.onUpdate(() => {
