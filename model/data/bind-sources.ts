@@ -1,6 +1,7 @@
 /** The paths on nodes that tasks mount, and what the nodes have reported about them. */
 import {
   BindSourceState,
+  MountType,
   type BindSource,
   type Mount,
   type Node,
@@ -28,13 +29,13 @@ function pathsOf(mounts: readonly Mount[]): readonly string[] {
 }
 
 /** The paths that decide where the tasks of the service go. A global service has none, since its tasks have their nodes. */
-export function bindSourcesOf({ spec }: Service): readonly string[] {
+export function bindSourcesOf({ spec }: Pick<Service, "spec">): readonly string[] {
   const isPlaced = spec?.mode === "replicated" || spec?.mode === "replicatedJob";
   return isPlaced ? pathsOf(taskMounts(spec.task)) : [];
 }
 
 /** The paths that nodes report on for the service. Those of a global database tell whether its servers would meet on a share. */
-export function reportedPathsOf(service: Service): readonly string[] {
+export function reportedPathsOf(service: Pick<Service, "spec">): readonly string[] {
   const { spec } = service;
   if (spec?.mode !== "global") return bindSourcesOf(service);
   return commonDatabaseFiles({ spec: spec.task }).length > 0 ? pathsOf(taskMounts(spec.task)) : [];
@@ -154,6 +155,20 @@ export function possibleShares(
         .find((copy) => isSharedCopy(copy, task.spec)),
   };
   return storageOf(task.spec, site).shared;
+}
+
+/** The sources of the task's mounts that may yet turn out to be shares, because `node` is asked about them and has not answered. */
+export function unreportedSources(
+  task: Task,
+  spec: Service["spec"],
+  node: Node,
+): readonly string[] {
+  const asked = reportedPathsOf({ spec });
+  return taskMounts(task.spec).flatMap((mount) => {
+    const paths = pathsOf([mount]).filter((path) => asked.includes(path));
+    if (!owesReport(node, paths)) return [];
+    return mount.type === MountType.BIND ? hostPathOf(mount) : mount.source;
+  });
 }
 
 export interface MissingSource {

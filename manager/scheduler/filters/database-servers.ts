@@ -3,6 +3,7 @@
  * (`contract/second-server.ts`) cannot know whether replicas will meet on a node, or that a node's volume is a share.
  */
 import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import { unreportedSources } from "../../../model/data/bind-sources.ts";
 import { oneServerFiles } from "../../../model/data/database-servers.ts";
 import { isOff } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
@@ -27,10 +28,16 @@ function takenSource(
       .of(key)
       .values()
       .filter(({ slot, nodeId }) => (slot || nodeId) !== (task.slot || id));
-  return oneServerFiles(task, facts.serviceSpec(task.serviceId)).find(({ key, source }) => {
+  const spec = facts.serviceSpec(task.serviceId) ?? null;
+  const node = facts.node(id);
+  // A directory counts as a share until the node has reported on it.
+  const unreported = node ? unreportedSources(task, spec, node) : [];
+  return oneServerFiles(task, spec).find(({ key, source }) => {
     if (rivalsAt(localKey(task, key, id)).some(() => true)) return true;
-    if (!shares.includes(source) || source.includes(".Node.")) return false;
-    const isShareOn = (nodeId: string): boolean => facts.sharesOn(task, nodeId).includes(source);
+    const isUnreported = unreported.includes(source);
+    if (!(isUnreported || shares.includes(source)) || source.includes(".Node.")) return false;
+    const isShareOn = (nodeId: string): boolean =>
+      isUnreported || facts.sharesOn(task, nodeId).includes(source);
     // One node's report is enough: a file server has on its own disk what the others mount.
     return rivalsAt(sharedKey(task, key)).some(
       ({ nodeId }) => !isOff(facts.node(nodeId)) && (isShareOn(id) || isShareOn(nodeId)),

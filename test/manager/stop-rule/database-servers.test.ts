@@ -233,6 +233,22 @@ describe("replicas of a database with one name for their files", () => {
     assert.equal(cluster.running("db").length, 1);
   });
 
+  for (const [state, count] of [
+    ["network", 1],
+    ["filled", 3],
+  ] as const)
+    it(`run one server while the nodes' reports are late, and then ${count} on a directory that is ${state}`, async () => {
+      cluster = await RuleCluster.open(3, "wait");
+      await cluster.report("/other", "empty", "empty", "empty");
+      const spec = { ...replicas(bind("/mnt/db")), mode: "global", global: {} } as const;
+      await cluster.harness.add(aService("db", { spec }));
+      await cluster.pass(60);
+      assert.equal(cluster.running("db").length, 1);
+      await cluster.report("/mnt/db", state, state, state);
+      await cluster.pass(10);
+      assert.equal(cluster.running("db").length, count);
+    });
+
   it("keep the server when they are scaled to one", async () => {
     await openWithShare();
     await cluster.add("db", 3, replicas(bind("/mnt/db")));
