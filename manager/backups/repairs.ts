@@ -1,7 +1,8 @@
-/** The leader's loop that repairs the backups in `Service.backup_damage`. */
+/** The leader's loop that looks for damaged backups, and repairs those in `Service.backup_damage`. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
+import { DAY_MS, HOUR_MS } from "../../lib/keep-by-age.ts";
 import { shellWord } from "../../lib/words.ts";
 import {
   NodeState,
@@ -12,7 +13,7 @@ import {
 import { withProgress } from "../node-work/client.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
-import { findBackups, readFile, type Catalog } from "./catalog.ts";
+import { findBackups, readCatalog, readFile, type Catalog } from "./catalog.ts";
 import { isCopyOf, noteRepair } from "./found-damage.ts";
 import { areInUse, unlessInUse } from "./background-work.ts";
 import { OFFSITE } from "./offsite/copies.ts";
@@ -21,6 +22,12 @@ import { repairFile } from "./repair-file.ts";
 
 /** The delay after a failed attempt doubles between these. An attempt may read whole backups. */
 const RETRY_MS = { min: 60_000, max: 6 * 3_600_000 };
+
+/**
+ * When all sets are listed, which records damaged metadata. A new backup lists only the sets of its own service. The
+ * first listing comes early, because leaders may change more often than daily.
+ */
+const LISTING_MS = { first: HOUR_MS, period: DAY_MS };
 
 /** The copies of `file` without known damage. Those of nodes come first, as in the catalog. */
 function sourcesFor(
@@ -146,8 +153,13 @@ interface Attempt {
 export async function runRepairs(modules: DataModules, signal: AbortSignal): Promise<void> {
   const { store, clock } = modules;
   const attempts = new Map<string, Attempt>();
+  let listAtMs = clock.monotonic() + LISTING_MS.first;
   for (;;) {
     await sleep(clock, CLOCK_LOOK_MS, signal);
+    if (clock.monotonic() >= listAtMs) {
+      listAtMs = clock.monotonic() + LISTING_MS.period;
+      await readCatalog(modules, "", signal);
+    }
     const due = [...store.view.service.all()].filter((one) => one.backupDamage?.copies.length);
     for (const id of attempts.keys()) if (!due.some((one) => one.id === id)) attempts.delete(id);
     for (const service of due.filter(({ id }) => !areInUse(store.view, id))) {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { serviceJson } from "../../../api/translate/service.ts";
+import { HOUR_MS } from "../../../lib/keep-by-age.ts";
 import { readCatalog, removeBackup, removeFile } from "../../../manager/backups/catalog.ts";
 import { warnOfConversion } from "../../../manager/backups/old-backups.ts";
 import { repairBackups, runRepairs } from "../../../manager/backups/repairs.ts";
@@ -209,6 +210,29 @@ describe("a damaged set", function () {
       await removeBackup({ id, node }, world.modules, world.client());
     }
     assert.equal(finding(), "");
+  });
+
+  it("with damaged metadata is found within a day, although its service makes no more backups", async () => {
+    await open(["m1"]);
+    const set = await world.save();
+    const life = new AbortController();
+    let listings = 0;
+    world.onWork = (_, work) => {
+      if (work.kind === "backupFile" && work.backupFile.step === Step.LIST) listings++;
+    };
+    const loop = runRepairs(world.modules, life.signal).catch(() => {});
+    try {
+      await world.clock.advance(HOUR_MS + 10_000);
+      await eventually("a new leader lists the sets", () => listings > 0);
+      world.sh(": >set.json", world.dataOf(set, ".."));
+      await eventually("it is a finding", async () => {
+        await world.clock.advance(HOUR_MS);
+        return finding().includes("set.json");
+      });
+    } finally {
+      life.abort();
+      await loop;
+    }
   });
 
   it("is repaired without help when the node with its other copy is back", async () => {
