@@ -88,13 +88,13 @@ export function localNeed(build: Build): string | undefined {
   return build.options.find((one) => LOCAL_OPTION.test(one));
 }
 
-/** Builds a job that has no {@link localNeed}. Returns the image as a node has it. */
+/** Builds a job that has no {@link localNeed}. Returns the image as a node has it, and the host name of the node that built it. */
 export async function buildOnNode(
   api: Api,
   { build: plain, needsBuildKit }: BuildJob,
   context: Context,
   log: Output,
-): Promise<NodeImage> {
+): Promise<NodeImage & { readonly builder: string }> {
   const build = withSecrets(plain, "node");
   const { image: Name, context: place } = build;
   // With this variable, a node of any version uses BuildKit or fails.
@@ -113,8 +113,9 @@ export async function buildOnNode(
     body: { Name, Options, Variables, ...(isUrl && { URL: place }) },
   });
   using work = dataWorkOf(api, context, {});
-  let id = "";
+  let [id, builder] = ["", ""];
   const onProgress: DataWork["onProgress"] = (progress) => {
+    if (progress.Step === "build") builder = progress.Node;
     if (progress.Step === "pushed") id = progress.Subject;
     else work.onProgress(progress);
   };
@@ -132,5 +133,5 @@ export async function buildOnNode(
   const query = { reference: `${withDefaultTag(Name)}@${id}` };
   const [image] = (await send(api, "GET /skep/v1/images", { query })).Images;
   if (!image) throw refusal(`the node no longer reports its image ${id}. Try again`);
-  return { ...image, ID: id };
+  return { ...image, ID: id, builder };
 }

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { isAbsolute, join } from "node:path";
 import { send, type Api } from "../../client/api.ts";
 import { pushImage, type ImagePush } from "../../client/calls/images.ts";
+import { listImages } from "../../client/calls/inventory.ts";
 import type { Pin } from "../../contract/views/images.ts";
 import { planBuilds, type BuildJob } from "../../compose/build-plan.ts";
 import { optionValues, type Build } from "../../compose/build.ts";
@@ -90,6 +91,21 @@ function withPlatform(build: Build, fallback: string | undefined): Build {
   return { ...build, options: [...build.options, `--platform=${platform}`] };
 }
 
+/**
+ * Throws if the name of a base image no longer leads to an image of these jobs. `FROM` goes by name, so another build in
+ * the same engine may have put its own code under a dependent image.
+ */
+async function checkBases(
+  jobs: readonly BuildJob[],
+  isOwn: (name: string) => Promise<boolean>,
+): Promise<void> {
+  for (const name of new Set(jobs.flatMap(({ bases }) => bases)))
+    if (!(await isOwn(name)))
+      throw failedPrecondition(
+        `nothing was deployed, because another command has replaced or removed the base image ${name} during the build. Try again when that has ended`,
+      );
+}
+
 /** Uploads each image to one node. Other nodes fetch it when they need it. Further tags of an image send no data. */
 async function distribute(
   { api, names }: Order,
@@ -155,6 +171,7 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
   // Without `--load`, a separate builder keeps its result, and the engine's older image would be released.
   const load = builder === "buildx" ? ["--load"] : [];
   const results = new Map<string, Result>();
+  const made = new Set<string>();
   await runBuilds(order.jobs, own, async ({ build, images, bases }, inner, log) => {
     inner.err.write(`Building ${images.join(", ")}\n`);
     const whole = withSecrets(withPlatform(build, order.platform), "here");
@@ -164,12 +181,15 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
     const settings = { ...result.env, ...(isInside && { BUILDX_BUILDER: contextName }) };
     const options = [...whole.options, ...result.options, ...load];
     await buildImage({ ...whole, options }, { ...inner, env: { ...inner.env, ...settings } }, log);
-    if (!images.some((image) => order.names.has(image))) return;
     const ids = result.ids();
     const upload = await ownImage(build.image, inner, ids.length > 0 ? ids : [build.image]);
     if (!upload) return;
+    made.add(upload.image.ID);
     for (const image of images) results.set(image, { upload, ids: [upload.image.ID, ...ids] });
   });
+  await checkBases(order.jobs, async (name) =>
+    made.has((await ownImage(name, context))?.image.ID ?? ""),
+  );
   // Upload only after all builds have succeeded, so that the swarm never gets half a release.
   const pins = await distribute(order, results, context);
   for (const build of order.pushed)
@@ -180,10 +200,19 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
 async function makeOnNode({ api, jobs, names, platform }: Order, context: Context): Promise<Pins> {
   for (const { build } of jobs) checkSecrets(build);
   const built = new Map<string, NodeImage>();
+  const made: { readonly ID: string; readonly builder: string }[] = [];
   await runBuilds(jobs, context, async (job, inner, log) => {
     const build = withPlatform(job.build, platform);
     const image = await buildOnNode(api, { ...job, build }, inner, log);
+    made.push(image);
     for (const name of job.images) if (names.has(name)) built.set(name, image);
+  });
+  await checkBases(jobs, async (name) => {
+    const [nodes, { Images }] = await Promise.all([send(api, "GET /nodes"), listImages(api, name)]);
+    return Images.some(({ ID, NodeID }) => {
+      const host = nodes.find((node) => node.ID === NodeID)?.Description?.Hostname;
+      return made.some((one) => one.ID === ID && one.builder === host);
+    });
   });
   // Add the second tags only after all builds have succeeded, because the next deployment uses the images with those tags.
   using work = dataWorkOf(api, context, {});

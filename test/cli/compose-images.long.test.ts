@@ -105,7 +105,12 @@ describe("the images of a project", function () {
       if (call.path === "/nodes") {
         const nodes = (await api.request(call)) as readonly Node[];
         const Platform = { OS: "linux", Architecture: "x86_64" };
-        return nodes.map((node) => ({ ...node, Description: { ...node.Description, Platform } }));
+        const Description = { Hostname: "builder", Platform };
+        return nodes.map((node) => ({
+          ...node,
+          ID: "a",
+          Description: { ...node.Description, ...Description },
+        }));
       }
       if (call.path === "/skep/v1/images/kept") return kept;
       if (call.path !== "/skep/v1/images") return api.request(call);
@@ -124,8 +129,14 @@ describe("the images of a project", function () {
       for (const name of [Name, ...(more ?? [])])
         tags.set(nameIn(name), { ID, TaggedAt: new Date().toISOString() });
       const socket = new Duplex({ read() {}, write: (_, __, done) => done() });
-      const progress = JSON.stringify({ Step: "pushed", Subject: ID });
-      socket.push(encodeFrame(EXEC_FRAMES.progress, Buffer.from(progress)));
+      const steps = [
+        ...(Upload ? [] : [{ Step: "build", Subject: Name, Node: "builder", Done: 0, Total: 0 }]),
+        { Step: "pushed", Subject: ID },
+      ];
+      for (const step of steps)
+        socket.push(encodeFrame(EXEC_FRAMES.progress, Buffer.from(JSON.stringify(step))));
+      if (!Upload && Name === "shop-web" && fs.existsSync(join(rig.root, "moved")))
+        tags.set(nameIn("shop-base"), { ID: idOf("two"), TaggedAt: new Date().toISOString() });
       socket.push(encodeFrame(EXEC_FRAMES.exit, Buffer.from("0")));
       return socket;
     };
@@ -408,6 +419,20 @@ describe("the images of a project", function () {
     await compose("up --build");
     assert.equal(await deployed(), "shop_web=one");
   });
+
+  for (const place of ["here", "on a node"])
+    it(`are not deployed if another command replaces their base ${place}`, async () => {
+      rig.project("  web: { build: . }\n  base: { build: { dockerfile: base } }");
+      rig.write("shop/Dockerfile", "FROM shop-base");
+      rig.write("shop/base", "FROM a");
+      if (place === "on a node") rig.write("arm", "");
+      rig.write("moved", `${idOf("two")}\n`);
+      assert.match(await compose("up --build", 1), /replaced or removed the base image shop-base/);
+      assert.equal(await deployed(), "");
+      fs.rmSync(join(rig.root, "moved"));
+      await compose("up --build");
+      assert.match(await deployed(), place === "here" ? /shop_web=one/ : /shop_web=three/);
+    });
 
   it("are not deployed if another build on the node has failed", async () => {
     rig.project("  api: { build: . }\n  broken: { build: { dockerfile: next } }");
