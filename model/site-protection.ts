@@ -65,8 +65,25 @@ function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): Se
 
 const hasSites = (spec: ServiceSpec | null): boolean => Boolean(spec?.https?.sites.length);
 
-/** How many removals of protected sites a service remembers, and how many a stack's record does. */
-export const FORMER_SITES_MAX = 20;
+/** How many removals of protected sites a stack remembers, or a service without a stack. A further one is refused. */
+export const FORMER_SITES_MAX = 100;
+
+/** Whether `later` has all sites of `earlier`, and so makes it obsolete. */
+function covers(later: FormerSites, earlier: FormerSites): boolean {
+  const urls = new Set(sitesOf(later.spec).map(urlOf));
+  return sitesOf(earlier.spec).every((site) => urls.has(urlOf(site)));
+}
+
+/** `Stack.former_sites` with those of the services that are `gone`. */
+export function formerSitesWith(stack: Stack, gone: readonly Service[]): readonly FormerSites[] {
+  const added = gone.flatMap(({ formerSites }) => formerSites);
+  const isObsolete = (old: FormerSites): boolean =>
+    added.some(
+      (one) =>
+        nameOf(one) === nameOf(old) && ownerOf(one.spec) === ownerOf(old.spec) && covers(one, old),
+    );
+  return [...stack.formerSites.filter((one) => !isObsolete(one)), ...added];
+}
 
 /** `Service.former_sites` once the service has the spec `next`. */
 export function formerSitesAfter(service: Service, next: ServiceSpec): readonly FormerSites[] {
@@ -83,11 +100,7 @@ export function formerSitesAfter(service: Service, next: ServiceSpec): readonly 
     }),
     version: meta?.version?.index ?? 0,
   };
-  const urls = new Set(sites.map(urlOf));
-  const others = formerSites.filter((one) =>
-    sitesOf(one.spec).some((site) => !urls.has(urlOf(site))),
-  );
-  return [...others, latest].slice(-FORMER_SITES_MAX);
+  return [...formerSites.filter((one) => !covers(latest, one)), latest];
 }
 
 /**
@@ -353,6 +366,33 @@ function returnsElsewhere(
   return undefined;
 }
 
+/**
+ * Refuses to give up a protected site that could not be remembered. The count includes the stack's record and all its
+ * services, so that their removal always fits into the record.
+ */
+function remembersTooMuch(
+  { service, stack }: Stored,
+  next: Service,
+  changes: Changes,
+): SwarmError | undefined {
+  const stackOf = ({ spec }: Service): string => labelOf(spec, STACK_LABEL);
+  const [name, stored] = [stackOf(next), service.get(next.id)];
+  const before = stored && stackOf(stored) === name ? stored.formerSites.length : 0;
+  if (next.formerSites.length <= before) return undefined;
+  const holders = [
+    ...[...stack.all()].filter(({ id }) => id === name),
+    ...[...service.all()]
+      .map((one) => changes.get(one.id) ?? one)
+      .filter((one) => (name === "" ? one.id === next.id : stackOf(one) === name)),
+  ];
+  if (holders.flatMap(({ formerSites }) => formerSites).length <= FORMER_SITES_MAX)
+    return undefined;
+  return failedPrecondition(
+    `${name === "" ? `service ${nameOf(next)}` : `stack ${name}`} can remember only ${FORMER_SITES_MAX} changes that gave up protected sites, and another service could get a further one without its protection. ` +
+      `If you accept that, stop ${nameOf(next)}, end its password and ranges, and give them again with the new sites`,
+  );
+}
+
 /** The new services by id; null for one that is removed. */
 type Changes = ReadonlyMap<string, Service | null>;
 
@@ -412,7 +452,8 @@ export function lostProtection(
     (next) =>
       (next &&
         (returnsOpen(stored, next, changes) ??
-          returnsElsewhere(stored, next, changes, plannedStack))) ??
+          returnsElsewhere(stored, next, changes, plannedStack) ??
+          remembersTooMuch(stored, next, changes))) ??
       [],
   );
   return open;

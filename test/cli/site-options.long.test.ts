@@ -5,6 +5,7 @@ import { openLogNames } from "../../cli/logs/names.ts";
 import { serviceLines, type ServiceLine } from "../../cli/logs/service-lines.ts";
 import { send, type Api } from "../../client/api.ts";
 import { readService } from "../../client/calls/services.ts";
+import { FORMER_SITES_MAX } from "../../model/site-protection.ts";
 import { make } from "../../proto/codec.ts";
 import { aTask } from "../fakes/objects.ts";
 import { serverCertificate } from "../fakes/certificates.ts";
@@ -68,6 +69,23 @@ describe("the options of a project's sites", function () {
       await rig.up(web(), "-p new --https-option web.password=");
       assert.doesNotMatch(await rig.labels(PASSWORD), /new_web=staff/);
     });
+
+  it("are never forgotten: a project that has given up too many sites has to end them first", async () => {
+    const moveTo = (name: string | number, status: number = 0) =>
+      rig.swarm(`service update -d --https s${name}.test:80 shop_web`, status);
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    for (let at = 1; at <= FORMER_SITES_MAX; at++) await moveTo(at);
+    assert.match(await moveTo("x", 1), /stack shop can remember only 100 .* stop shop_web, end/);
+    await rig.swarm("stop shop_web");
+    await rig.swarm("service update -d --https-password= --https-allow= shop_web");
+    await rig.swarm("service update -d --https sx.test:80 --https-password staff shop_web");
+    assert.match(await rig.up(web(), `-p new ${SITE}`, 1), /had in stack shop/);
+    // The stack's record takes over the whole list, and counts towards the limit.
+    await rig.swarm("stack rm shop");
+    assert.match(await rig.up(web(), `-p new ${SITE}`, 1), /had in stack shop/);
+    await rig.up(web());
+    assert.match(await moveTo("y", 1), /can remember only/);
+  });
 
   it("are demanded of a later service after a rollback to another name", async () => {
     await rig.up(web(), "--https web=other.test:80");

@@ -19,7 +19,7 @@ import type {
   StackService,
   StackSpec,
 } from "../../../proto/generated.ts";
-import { FORMER_SITES_MAX, rememberedSpec } from "../../../model/site-protection.ts";
+import { formerSitesWith, rememberedSpec } from "../../../model/site-protection.ts";
 import { withFailureKept, withRelease } from "../../../model/release-state.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -107,20 +107,18 @@ function removedAfter(
  * removed now.
  */
 function withRemoved(
-  { removedVersions, formerSites }: Stack,
+  stack: Stack,
   removed: readonly ServiceSpec[],
   gone: readonly Service[],
 ): Pick<Stack, "removed" | "removedVersions" | "formerSites"> {
   const versions = new Map([
-    ...Object.entries(removedVersions),
+    ...Object.entries(stack.removedVersions),
     ...gone.map((one) => [nameOf(one), one.meta?.version?.index ?? 0] as const),
   ]);
   const names = removed.map((spec) => nameOf({ spec }));
   return {
     removed,
-    formerSites: [...formerSites, ...gone.flatMap((one) => one.formerSites)].slice(
-      -FORMER_SITES_MAX,
-    ),
+    formerSites: formerSitesWith(stack, gone),
     removedVersions: Object.fromEntries(names.map((name) => [name, versions.get(name) ?? 0])),
   };
 }
