@@ -17,7 +17,7 @@ export type ErrorReason =
   | "certificate-not-yet-valid"
   /** The certificate does not lead to a trusted root, or names no node. */
   | "certificate-untrusted"
-  /** With `kind` and `name`: a volume has changed, or a replica has started on it, during the operation. */
+  /** With `kind` and `name`: a volume or the data of a node has changed, or a replica has started on it, during the operation. */
   | "changed-meanwhile"
   /** Two options, fields or flags exclude each other. */
   | "conflicting-options"

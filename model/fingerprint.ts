@@ -1,10 +1,12 @@
 /**
- * Fingerprints of a service, sent with a request that a person has confirmed, so that it fails if the service has
- * changed since they looked. The service's version cannot serve, because every status update changes it.
+ * Fingerprints of a service or of a node's data, sent with a request that a person has confirmed, so that it fails if
+ * that has changed since they looked. An object's version cannot serve, because every status update changes it.
  */
 import { failedPrecondition } from "../lib/errors.ts";
-import { UpdateStatusState, type Service } from "../proto/generated.ts";
+import { UpdateStatusState, type NodeVolume, type Service } from "../proto/generated.ts";
+import { holdsData, isOutdated } from "./data/copy-state.ts";
 import { nameOf } from "./owner.ts";
+import { specDigest } from "./spec-digest.ts";
 
 const ROLLBACK: readonly (UpdateStatusState | undefined)[] = [
   UpdateStatusState.ROLLBACK_STARTED,
@@ -39,4 +41,14 @@ export function checkSeen(services: readonly Service[], seen: readonly string[])
       `nothing was done, because service ${nameOf(service)} ${change} since you looked at it. Look at it again first`,
     );
   }
+}
+
+/** Changes with the recorded copies that hold data, and with whether each is outdated or needed by a service. */
+export function dataFingerprint(
+  volumes: readonly Pick<NodeVolume, "record" | "isProtected">[],
+): string {
+  const keys = volumes.flatMap(({ record, isProtected }) =>
+    record && holdsData(record) ? [`${record.id} ${isOutdated(record)} ${isProtected}`] : [],
+  );
+  return specDigest(keys.toSorted());
 }

@@ -1717,6 +1717,10 @@ export const descriptor = JSON.parse(`{
         "force": {
          "type": "bool",
          "id": 2
+        },
+        "seen": {
+         "type": "string",
+         "id": 1830
         }
        }
       },
@@ -6885,6 +6889,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1821
+        },
+        "formerServices": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1831
         },
         "owner": {
          "type": "string",

@@ -1211,6 +1211,8 @@ export interface UpdateNodeResponse {
 export interface RemoveNodeRequest {
   readonly ref: string;
   readonly force: boolean;
+  /** The fingerprint of the node's data that the caller has seen (model/fingerprint.ts). Empty = no condition. */
+  readonly seen: string;
 }
 
 export interface RemoveNodeResponse {}
@@ -3296,6 +3298,8 @@ export interface VolumeCopy {
   readonly unstartedReplicas: readonly string[];
   /** The image volumes that its replicas had at their last start on it. Any files of it that those cover were hidden already. */
   readonly imageVolumesBeside: readonly string[];
+  /** For a volume `NAME.skep-replaced-TIME` of a team: the services whose data it was when it was set aside. */
+  readonly formerServices: readonly string[];
   /** The stack, or otherwise the service, that used it first. */
   readonly owner: string;
   /** Lineage id, shared by all copies and backups derived from the same data. An empty new volume gets a new one. */

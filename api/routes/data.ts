@@ -26,7 +26,7 @@ import {
 } from "../translate/data.ts";
 import { checkExecs } from "../access/scope.ts";
 import { watchVolumeOwner } from "../access/volumes.ts";
-import { checkSeen } from "../../model/fingerprint.ts";
+import { checkSeen, dataFingerprint } from "../../model/fingerprint.ts";
 import { findService } from "./services.ts";
 
 /** Has the leader do `work`, and returns the lists that it sends. */
@@ -157,8 +157,10 @@ export const dataRoutes = {
   "GET /skep/v1/volumes": async (request, { query: { size, ...filter } }) => {
     const asked = { ...filter, withSizes: size };
     const parts = await inventoriesOf(request, { kind: "listVolumes", listVolumes: asked });
+    const all = parts.flatMap(({ volumes }) => volumes);
     return json({
-      Volumes: parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson)),
+      Volumes: all.map(nodeVolumeJson),
+      Fingerprint: filter.recorded && filter.node ? dataFingerprint(all) : undefined,
       SkippedNodes: skippedJson(parts),
       HasRecords: true,
     });

@@ -52,7 +52,8 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /nodes/:id/upd
 
 async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /nodes/:id">> {
   const force = looseFlag(request.query, "force");
-  await request.control().removeNode({ ref: param(request, "id"), force }, request.call);
+  const seen = request.query.get("seen") ?? "";
+  await request.control().removeNode({ ref: param(request, "id"), force, seen }, request.call);
   return empty();
 }
 

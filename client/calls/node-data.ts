@@ -14,6 +14,8 @@ export interface NodeData {
   readonly copies: readonly NodeVolume[];
   /** The ID of the node that takes over the other copies, because the machine has joined again as that. */
   readonly rejoinedAs?: string | undefined;
+  /** For `seen` in the node's removal. */
+  readonly fingerprint?: string | undefined;
   /** Why they are not known; empty if they are. */
   readonly failure: string;
 }
@@ -41,14 +43,15 @@ export async function readSetAside(api: Requests, node: string): Promise<readonl
 /** Reads the records of a node, which need not answer. A failure is part of the result. */
 export async function readNodeData(api: Requests, node: string): Promise<NodeData> {
   try {
-    const { Volumes, SkippedNodes } = await listVolumes(api, { node, recorded: true, size: false });
+    const query = { node, recorded: true, size: false };
+    const { Volumes, SkippedNodes, Fingerprint: fingerprint } = await listVolumes(api, query);
     const isLatest = ({ State, IsLocal, DeletedAt }: NodeVolume): boolean =>
       IsLocal && !DeletedAt && State !== "superseded" && State !== "incoming";
     const copies = Volumes.filter(
       (one) => !one.RejoinedAs && (one.IsProtected || isLatest(one) || isSetAside(one)),
     ).toSorted((a, b) => Number(b.IsProtected ?? false) - Number(a.IsProtected ?? false));
     const rejoinedAs = Volumes.find(({ RejoinedAs }) => RejoinedAs)?.RejoinedAs;
-    return { copies, rejoinedAs, failure: SkippedNodes[0]?.Reason ?? "" };
+    return { copies, rejoinedAs, fingerprint, failure: SkippedNodes[0]?.Reason ?? "" };
   } catch (error) {
     return { copies: [], failure: messageOf(error) };
   }

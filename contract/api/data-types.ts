@@ -118,6 +118,8 @@ export interface SwarmImages extends FromNodes {
 
 export interface SwarmVolumes extends FromNodes {
   readonly Volumes: readonly NodeVolume[];
+  /** With `recorded` and `node`: an opaque value for `seen` in the removal of that node. */
+  readonly Fingerprint?: string | undefined;
   /** @deprecated Always true. */
   readonly HasRecords?: boolean;
 }

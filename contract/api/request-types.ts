@@ -225,3 +225,8 @@ export interface SeenQuery {
   /** One of the service's `Fingerprints`. The request is refused if that has changed. */
   readonly seen?: string | undefined;
 }
+
+export interface SeenDataQuery {
+  /** The `Fingerprint` of all recorded volumes of the node. The request is refused if its data has changed. */
+  readonly seen?: string | undefined;
+}

@@ -1,5 +1,5 @@
 /** Docker's routes. Docker documents them, so the types cover only what swarmd writes and Skep's clients use. */
-import type { SeenQuery } from "../api/request-types.ts";
+import type { SeenDataQuery, SeenQuery } from "../api/request-types.ts";
 import type { Service, ServiceRequest, ServiceSpec } from "../api/service-types.ts";
 import type * as Engine from "../api/engine-types.ts";
 import type * as Docker from "../api/types.ts";
@@ -57,7 +57,7 @@ export const DOCKER_ROUTES = {
   "GET /nodes": route<List<Docker.Node, Page>>(view("common"), "dashboard"),
   "GET /nodes/:id": route<One<Docker.Node>>(view("common"), "dashboard"),
   "POST /nodes/:id/update": route<Update<Docker.NodeSpec, { force?: Flag }>>(ADMIN, "dashboard"),
-  "DELETE /nodes/:id": route<Forced>(ADMIN, "dashboard"),
+  "DELETE /nodes/:id": route<{ query: Forced["query"] & SeenDataQuery }>(ADMIN, "dashboard"),
 
   "GET /services": route<List<Service, { status?: Flag }>>(view("list"), "dashboard"),
   "GET /services/:id": route<One<Service, { insertDefaults?: Flag }>>(view("service"), "dashboard"),

@@ -11,7 +11,6 @@ import { movableReplicas, outageLines } from "../../client/views/node-forecast.t
 import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { counted } from "../../lib/counted.ts";
-import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { JoinToken } from "../../contract/api/skep-types.ts";
 import type { Node, NodeSpec } from "../../contract/api/types.ts";
 import { failedPrecondition, messageOf } from "../../lib/errors.ts";
@@ -114,11 +113,10 @@ function dataLines(node: Node, { copies, failure }: NodeData): readonly string[]
   ];
 }
 
-/** Without `force`, the managers refuse it if the node has come back. The page refuses it if more data is at stake than it has shown. */
+/** The managers refuse it if the node's data differs from what was shown, and without `force` if the node has come back. */
 function remove(node: Node): Action {
   const name = nodeName(node);
-  const keyOf = ({ Name, IsProtected }: NodeVolume): string => `${Name} ${IsProtected === true}`;
-  let shown: readonly string[] = [];
+  let seen: string | undefined;
   const force = node.Status.State !== "down";
   return {
     label: "Remove",
@@ -136,18 +134,12 @@ function remove(node: Node): Action {
         ]),
         readNodeData(api, node.ID),
       ]);
-      shown = data.copies.map(keyOf);
+      seen = data.fingerprint;
       return [...loss, ...dataLines(node, data)];
     },
     command: () => swarmLine(force ? "node rm --force" : "node rm", name),
     async run(_, { api }) {
-      const { copies } = await readNodeData(api, node.ID);
-      const changed = copies.find((one) => !shown.includes(keyOf(one)));
-      if (changed)
-        throw failedPrecondition(
-          `nothing was done, because volume ${changed.Name} on node ${name} was created or changed since you looked at it. Look at it again first`,
-        );
-      await send(api, "DELETE /nodes/:id", { id: node.ID, query: { force } });
+      await send(api, "DELETE /nodes/:id", { id: node.ID, query: { force, seen } });
     },
     leadsTo: "#/nodes",
   };

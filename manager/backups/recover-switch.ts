@@ -19,6 +19,7 @@ import {
   noteGivenUp,
   noteSwitched,
   noteRecoveryTarget,
+  type Ownership,
 } from "../volumes/records/operation-records.ts";
 import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../volumes/replicas.ts";
 import { untilStored } from "../node-work/until-stored.ts";
@@ -163,9 +164,9 @@ export class Switch implements Disposable {
 
   /**
    * Marks the target volumes as superseded until {@link Switch.handOver}. If the recovery is interrupted between two
-   * volumes, no replica then starts on a partly restored set. Returns the team that each target had.
+   * volumes, no replica then starts on a partly restored set. Returns whose data each target had.
    */
-  supersedeTargets(all: readonly Refilled[]): Promise<readonly string[]> {
+  supersedeTargets(all: readonly Refilled[]): Promise<readonly Ownership[]> {
     return this.#modules.store.update(
       (tx) => {
         mustStillBeLost(tx.view, this.#group);

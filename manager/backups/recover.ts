@@ -257,10 +257,10 @@ class Recovery {
       // 3. The order matters: stop the replicas, mark the target volumes as superseded, exchange the data, and only then
       // assign the volumes. If the leader is lost in between, no replica starts on a partly restored set.
       await change.stop(this.#request.nodeId);
-      const formerTeamIds = await change.supersedeTargets(all);
+      const ownerships = await change.supersedeTargets(all);
       for (const [at, { copy, to }] of all.entries()) {
         const labels = labelsOf(modules.store.view, group, copy);
-        const commit = { overwrite: true, labels, formerTeamId: formerTeamIds[at] };
+        const commit = { overwrite: true, labels, ownership: ownerships[at] };
         await commitIncoming(to, commit, modules, client);
       }
       // Done before the replicas are released, so that the volumes are unlocked soon afterwards.

@@ -24,7 +24,12 @@ import { type Client, warn, withProgress } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { volumeWork } from "../node-work/node-calls.ts";
 import { type PlacedVolume, placeOf } from "../volumes/records/copy-draft.ts";
-import { noteReplaced, noteRestored } from "../volumes/records/operation-records.ts";
+import {
+  noteReplaced,
+  noteRestored,
+  ownershipOf,
+  type Ownership,
+} from "../volumes/records/operation-records.ts";
 import { mustBeHoldable } from "../volumes/replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "../volumes/team-scope.ts";
 import { findCopy } from "./find-copy.ts";
@@ -56,8 +61,8 @@ export async function fillIncoming(
 }
 
 interface Commit extends Pick<StepFields, "overwrite" | "labels" | "source"> {
-  /** The team of the data that is replaced. @default the team in the volume's record */
-  readonly formerTeamId?: string | undefined;
+  /** Whose data is replaced. @default what the volume's record says */
+  readonly ownership?: Ownership | undefined;
 }
 
 /**
@@ -68,7 +73,7 @@ interface Commit extends Pick<StepFields, "overwrite" | "labels" | "source"> {
  */
 export async function commitIncoming(
   placed: PlacedVolume,
-  { formerTeamId, ...fields }: Commit,
+  { ownership, ...fields }: Commit,
   modules: DataModules,
   client: Client,
 ): Promise<string> {
@@ -77,16 +82,16 @@ export async function commitIncoming(
   mustBeUnused(modules, placed, "it has started meanwhile. Try again");
   const { view, version } = modules.store;
   const generation = generationAbove(view.volumeCopy.by("volume", volumeKey(volume)), version);
-  const teamId = formerTeamId ?? view.volumeCopy.get(copyId(nodeId, volume))?.teamId;
+  const former = ownership ?? ownershipOf(view, placed);
   const step = fields.source ? Step.PUT_BACK : Step.COMMIT;
   const commit = { step, generation, ...fields, requireUnmounted: true };
   const { volumes } = await modules.nodes.onVolume(placed, commit, client.signal);
   const node = modules.nodes.nameOf(nodeId);
   for (const kept of volumes) client.report({ step: "replaced", subject: kept.volume?.name, node });
   const replaced = volumes[0]?.volume;
-  if (replaced && teamId)
+  if (replaced && former.teamId)
     await modules.store.update(
-      (tx) => noteReplaced(tx, { nodeId, volume: replaced }, teamId, () => newId(modules.random)),
+      (tx) => noteReplaced(tx, { nodeId, volume: replaced }, former, () => newId(modules.random)),
       decidedBy("a restore of a volume", client.signal),
     );
   return replaced?.name ?? "";

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
-import { isReplacedName, originalName } from "../../contract/local-volume.ts";
+import { originalName } from "../../contract/local-volume.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
@@ -232,7 +232,10 @@ export function giveVolumes(tx: Transaction, services: readonly Service[], team:
   // Data without a team may be anybody's.
   const keys = new Set(given.filter((copy) => view.team.get(copy.teamId)).map(keyOf));
   const setAside = [...view.volumeCopy.all()].filter(
-    (copy) => isReplacedName(copy.name) && keys.has(keyOf(copy)),
+    (copy) =>
+      keys.has(keyOf(copy)) &&
+      copy.formerServices.some((name) => names.includes(name)) &&
+      copy.formerServices.every((name) => isInTeam(name) || !lookup.service(name)),
   );
   for (const copy of new Set([...given, ...older, ...setAside]))
     tx.update("volumeCopy", { ...copy, teamId });

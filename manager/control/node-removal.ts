@@ -1,11 +1,20 @@
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
+import { holdsNeededData } from "../../model/data/copy-state.ts";
 import { orphaned } from "../../model/data/image-data.ts";
+import { dataFingerprint } from "../../model/fingerprint.ts";
 import type { Call } from "../../proto/call.ts";
 import { codec } from "../../proto/codec.ts";
-import { NodeState, TaskState, type Node, type Task } from "../../proto/generated.ts";
+import {
+  NodeState,
+  TaskState,
+  type Node,
+  type RemoveNodeRequest,
+  type Task,
+} from "../../proto/generated.ts";
 import { retireNode } from "../store/retire-node.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import type { ControlModules } from "./context.ts";
 import { mustHaveNoWriter } from "./possible-writers.ts";
 import { memberOf } from "./manager-status.ts";
@@ -33,7 +42,7 @@ function orphanSlice(tx: Transaction, nodeId: string): { tasks: Task[]; all: boo
 function checkRemovable(
   { raft, store }: ControlModules,
   node: Node,
-  { ref, force }: { readonly ref: string; readonly force: boolean },
+  { ref, force, seen }: RemoveNodeRequest,
 ): void {
   if (memberOf(raft.status(), node.id)) {
     throw failedPrecondition(
@@ -47,6 +56,16 @@ function checkRemovable(
       details: { reason: "node-not-down" },
     });
   mustHaveNoWriter(store.view, node, ref);
+  if (seen === "") return;
+  const volumes = [...store.view.volumeCopy.by("node", node.id)].map((record) => ({
+    record,
+    isProtected: holdsNeededData(record, volumeLookupOf(store.view)),
+  }));
+  if (dataFingerprint(volumes) !== seen)
+    throw failedPrecondition(
+      `node ${ref} was not removed, because its data has changed since you looked at it. Look at it again first`,
+      { details: { reason: "changed-meanwhile", kind: "node", name: ref } },
+    );
 }
 
 /**
@@ -70,7 +89,7 @@ async function releaseBackupsOf(node: Node, modules: ControlModules, call: Call)
  */
 export async function removeNode(
   modules: ControlModules,
-  request: { readonly ref: string; readonly force: boolean },
+  request: RemoveNodeRequest,
   call: Call,
 ): Promise<void> {
   const { store, clock } = modules;

@@ -27,6 +27,7 @@ const LEADERS_OWN: ReadonlySet<string> = new Set([
   "Stack.formerSites",
   "VolumeCopy.unstartedReplicas",
   "VolumeCopy.imageVolumesBeside",
+  "VolumeCopy.formerServices",
 ]);
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */

@@ -314,4 +314,24 @@ describe("swarm node retire, with real swarmds", () => {
     await swarm("node retire --yes --gone --leave-data w1");
     assert.equal(await nodes(), "m2 manager active");
   });
+
+  it("is like node rm, which stops at data that arrives after its question, or else names that data", async () => {
+    await join("w9", "Worker");
+    const arriving = (name: string): World => {
+      let created: Promise<unknown> | undefined;
+      const arrive = async (): Promise<void> => {
+        await create(name, ["node.hostname==w9"]);
+        await swarm("volume ls");
+      };
+      return watching(({ method }) => method === "DELETE" && (created ??= arrive()));
+    };
+    await create("shown", ["node.hostname==w9"]);
+    const asked = { ...arriving("second"), answer: "y", terminal: { isInputTTY: true } };
+    assert.match(
+      await swarm("node rm --force w9", 1, asked),
+      /w9 was not removed, because its data/,
+    );
+    assert.match(await swarm("node rm --force w9", 0, arriving("third")), /third \(current\)/);
+    assert.equal(await nodes(), "m2 manager active");
+  });
 });

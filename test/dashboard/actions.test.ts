@@ -193,12 +193,12 @@ async function loadVolumeActions(): Promise<VolumeActions> {
 
 describe("a removal in the dashboard", () => {
   const volume = { Name: "data", NodeID: "a", IsLocal: true, Size: 1, Users: [] };
-  let Volumes: readonly object[];
+  let Fingerprint: string;
   let removals: Call[];
   const api: Requests = {
     request<T>(call: Call): Promise<T> {
       if (call.method === "DELETE") removals.push(call);
-      return Promise.resolve({ Volumes, SkippedNodes: [], Services: [] } as T);
+      return Promise.resolve({ Volumes: [], Fingerprint, SkippedNodes: [], Services: [] } as T);
     },
   };
   const run = (action?: Action) => action?.run(() => "", { api } as ActionWork);
@@ -210,18 +210,13 @@ describe("a removal in the dashboard", () => {
     assert.equal(removals[0]?.query?.["prune"], "outdated");
   });
 
-  it("keeps a node with data that the dialog has not named as needed", async () => {
+  it("removes a node only with the data that the dialog has shown", async () => {
     const [action] = retireActions(node("a"), swarm({}));
-    Volumes = [volume];
+    Fingerprint = "shown";
     await action?.forecast?.(api, () => "");
-    for (const later of [{ Name: "new" }, { IsProtected: true }]) {
-      Volumes = [{ ...volume, ...later }];
-      await assert.rejects(async () => run(action), /volume \w+ on node a was created or changed/);
-    }
-    assert.equal(removals.length, 0);
-    Volumes = [volume];
+    Fingerprint = "later";
     await run(action);
-    assert.equal(removals.length, 1);
+    assert.equal(removals[0]?.query?.["seen"], "shown");
   });
 });
 

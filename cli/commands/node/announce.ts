@@ -113,7 +113,7 @@ async function moveData(
   return loss;
 }
 
-const mayAsk = ({ yes }: AnnounceFlags, { terminal }: Context): boolean =>
+export const mayAsk = ({ yes }: AnnounceFlags, { terminal }: Context): boolean =>
   !yes && terminal.isInputTTY;
 
 const refusalOf = ({ node, participle }: Announcement): Error =>

@@ -8,16 +8,19 @@ import {
 import { forecastChange } from "../../../client/calls/node-forecast.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
 import { setsOnlyOn } from "../../../client/views/only-sets.ts";
+import type { NodeLoss } from "../../../contract/api/skep-types.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { namesText } from "../../../lib/counted.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
+import { hasReason, isSwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { rmCommand } from "../../verbs/rm.ts";
-import { announce, printLines, yesFlag } from "./announce.ts";
+import { announce, mayAsk, printLines, yesFlag } from "./announce.ts";
+
+const ATTEMPTS_MAX = 5;
 
 interface RmFlags {
   readonly force?: boolean;
@@ -31,37 +34,62 @@ export function addNodeRm(parent: SwarmCommand, context: Context): void {
     const node = await readNode(api, name);
     // The managers refuse any other removal, so no data is moved for it.
     const isRemovable = !node.ManagerStatus && (flags.force || node.Status.State !== "ready");
-    if (isRemovable) await announceRemoval(api, name, node, flags, context);
-    const data = await readNodeData(api, name);
-    await send(api, "DELETE /nodes/:id", {
-      id: name,
-      query: { force: flags.force ? 1 : undefined },
-    });
+    const agreed = isRemovable ? await announceRemoval(api, name, node, flags, context) : undefined;
+    const data = await remove(api, name, flags, agreed);
     context.out.write(`${name}\n`);
     printLines(dataNotice(name, data), context);
   });
 }
 
+/**
+ * Returns the data that has left the swarm with the node. The removal fails if that is not what the user has `agreed`
+ * to lose. If nobody was asked, changed data is read again.
+ */
+async function remove(
+  api: Api,
+  name: string,
+  { force }: RmFlags,
+  agreed: NodeData | undefined,
+): Promise<NodeData> {
+  for (let attempt = 1; ; attempt++) {
+    const data = agreed ?? (await readNodeData(api, name));
+    const query = { force: force ? 1 : undefined, seen: data.fingerprint } as const;
+    try {
+      await send(api, "DELETE /nodes/:id", { id: name, query });
+      return data;
+    } catch (error) {
+      if (agreed || attempt === ATTEMPTS_MAX || !hasReason(error, "changed-meanwhile")) throw error;
+    }
+  }
+}
+
+/** Returns the node's data at the time of the last forecast, if the user has been asked. */
 async function announceRemoval(
   api: Api,
   name: string,
   { ID: id, Status }: Node,
   { force, yes }: RmFlags,
   context: Context,
-): Promise<void> {
+): Promise<NodeData | undefined> {
   const isUp = Status.State === "ready";
+  // Only a node that is up needs --force. For one that is down, the flag is the consent.
+  const consent = { yes: yes || (force && !isUp) };
+  let agreed: NodeData | undefined;
   const announcement = {
     node: name,
     participle: "removed",
-    forecast: () => forecastChange(api, id, { remove: true }),
+    forecast: async (): Promise<NodeLoss> => {
+      if (mayAsk(consent, context)) agreed = await readNodeData(api, name);
+      return await forecastChange(api, id, { remove: true });
+    },
     notes: [...(await removalNotes(api, name, isUp)), ...(await lostSetNotes(api, id, isUp))],
     needsConsent: () => true,
     isIrreversible: true,
     // After the removal, no data can be moved, so the command that is shown does both.
     moveCommand: `use swarm node retire ${shellWord(name)} instead`,
   };
-  // Only a node that is up needs --force. For one that is down, the flag is the consent.
-  await announce(api, announcement, { yes: yes || (force && !isUp) }, context);
+  await announce(api, announcement, consent, context);
+  return agreed;
 }
 
 /** What a user has to know before the removal, apart from the forecast for services. */

@@ -5,7 +5,7 @@ import { leftDataText } from "../../../contract/left-data.ts";
 import { mustWait } from "../../../model/data/volume-policy.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { hasEnded } from "../../../model/task-state.ts";
-import { copyId, volumeKey } from "../../../model/data/volume-copies.ts";
+import { volumeKey } from "../../../model/data/volume-copies.ts";
 import type { LeftData, MoveWork } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -29,7 +29,7 @@ import {
 import { groupNow, planMove } from "./move-survey.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import { hold, leaseReplica, replicaName, untilRunsAgain } from "../replicas.ts";
-import { noteReplaced } from "../records/operation-records.ts";
+import { noteReplaced, ownershipOf } from "../records/operation-records.ts";
 import { untilConfirmed } from "../records/until-confirmed.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
 import { imagesOf } from "../../../model/containers.ts";
@@ -181,10 +181,10 @@ class ReplicaMove {
   async #commit(transfer: VolumeTransfer): Promise<void> {
     const plan = this.#plan;
     const from = transfer.from.volume;
-    const { nodeId, volume: to } = transfer.to;
+    const { nodeId } = transfer.to;
     const dataId = (): string => newId(this.#modules.random);
-    const { teamId, replacement } = await this.#write((tx) => ({
-      teamId: tx.view.volumeCopy.get(copyId(nodeId, to))?.teamId,
+    const { former, replacement } = await this.#write((tx) => ({
+      former: ownershipOf(tx.view, transfer.to),
       replacement: markIncoming(tx, plan, from, dataId()),
     }));
     for (const volume of await transfer.commit(replacement)) {
@@ -193,7 +193,8 @@ class ReplicaMove {
         subject: volume.name,
         node: hostnameOf(plan.target),
       });
-      if (teamId) await this.#write((tx) => noteReplaced(tx, { nodeId, volume }, teamId, dataId));
+      if (former.teamId)
+        await this.#write((tx) => noteReplaced(tx, { nodeId, volume }, former, dataId));
     }
   }
 

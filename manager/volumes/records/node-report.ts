@@ -173,7 +173,8 @@ export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
   draft.rejoinedNodes.set(earlier.nodeId, copy.nodeId);
   const lastUsedAtMs = Math.max(earlier.lastUsedAtMs, copy.lastUsedAtMs);
   const claims = [...earlier.claims.filter((claim) => !claimOf(copy, claim)), ...copy.claims];
-  return withClaims({ ...known, owner, teamId, dataId, lastUsedAtMs }, claims);
+  const { formerServices } = earlier;
+  return withClaims({ ...known, owner, teamId, formerServices, dataId, lastUsedAtMs }, claims);
 }
 
 /**

@@ -20,7 +20,9 @@ import {
   type Replica,
 } from "../../../model/data/volume-copies.ts";
 import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
+import { copiesOf } from "../../store/volume-lookup.ts";
 import { CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { NO_TEAM } from "../../../model/data/volume-access.ts";
 
@@ -78,19 +80,19 @@ export function noteLocked(tx: Transaction, placed: PlacedVolume, newId: () => s
 /**
  * Marks a volume that a recovery is about to replace as superseded, so that no replica starts on it until the whole
  * backup set is restored. Another team loses the volume now, because a failed recovery may leave the data of `lost` in it.
- * @returns the team that the volume had
+ * @returns whose data the volume had
  */
 export function noteRecoveryTarget(
   tx: Transaction,
   placed: PlacedVolume,
   lost: Pick<VolumeCopy, "dataId" | "teamId">,
-): string {
+): Ownership {
   const draft = new CopyDraft(tx.view);
   const copy = draft.getOrMake(placed, () => lost.dataId);
   const teamId = copy.teamId === lost.teamId ? copy.teamId : copy.teamId && NO_TEAM;
   draft.put({ ...superseded(copy), teamId, isLocked: true });
   draft.write(tx);
-  return copy.teamId;
+  return ownershipOf(tx.view, placed);
 }
 
 /**
@@ -180,18 +182,29 @@ export function noteRestored(
   draft.write(tx);
 }
 
+export type Ownership = Pick<VolumeCopy, "teamId" | "formerServices">;
+
+/** Whose data the volume has before it is replaced. A superseded copy has no claims, so those of its lineage count too. */
+export function ownershipOf(view: StoreView, { nodeId, volume }: PlacedVolume): Ownership {
+  const { id, dataId, teamId = "" } = view.volumeCopy.get(copyId(nodeId, volume)) ?? {};
+  const services = copiesOf(view, volume)
+    .filter((one) => one.id === id || (one.dataId !== "" && one.dataId === dataId))
+    .flatMap(({ claims }) => claims.map(({ service }) => service));
+  return { teamId, formerServices: [...new Set(services)] };
+}
+
 /**
- * Records the team of the data that a move, restore or recovery has set aside. That volume has no labels, so only admins
+ * Records the owners of the data that a move, restore or recovery has set aside. That volume has no labels, so only admins
  * see it until then. A node's report cannot tell the team, because the original may have another by the time it arrives.
  */
 export function noteReplaced(
   tx: Transaction,
   placed: PlacedVolume,
-  teamId: string,
+  former: Ownership,
   newId: () => string,
 ): void {
   const draft = new CopyDraft(tx.view);
-  draft.put({ ...superseded(draft.getOrMake(placed, newId)), isPresent: true, teamId });
+  draft.put({ ...superseded(draft.getOrMake(placed, newId)), isPresent: true, ...former });
   draft.write(tx);
 }
 

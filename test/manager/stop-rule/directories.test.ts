@@ -278,7 +278,7 @@ describe("tasks with bind mounts", () => {
     "is down": () => cluster.down("node2", "evicted"),
     "was removed": async () => {
       await cluster.down("node2", "evicted");
-      await cluster.api.removeNode({ ref: "node2", force: true }, cluster.call);
+      await cluster.api.removeNode({ ref: "node2", force: true, seen: "" }, cluster.call);
     },
   })) {
     it(`wait under the policy wait if the node with their directory ${what}`, async () => {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { openControl } from "../../../manager/control/control.ts";
 import { rolledBackService } from "../../../manager/control/service-update.ts";
+import { described, unlisted } from "../../../manager/volumes/records/listing.ts";
+import { dataFingerprint } from "../../../model/fingerprint.ts";
 import { superseded } from "../../../model/data/copy-state.ts";
 import { leftVolumesOf } from "../../../model/data/task-notes.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
@@ -72,7 +74,7 @@ describe("the rule for data, with default settings", () => {
     off.add(HOME);
     return setStatus({ state: NodeState.DOWN });
   };
-  const removeNode = (force: boolean) => {
+  const removeNode = (force: boolean, seen: string = "") => {
     const { store, clock, random, raft: local } = cluster.harness;
     const raft = {
       status: () => ({ ...local.status(), members: [] }),
@@ -80,7 +82,12 @@ describe("the rule for data, with default settings", () => {
     };
     const caller = { nodeId: "node1", role: "manager", clusterId: "c1", addr: "" } as const;
     const call = { signal: new AbortController().signal, caller };
-    return openControl({ store, clock, random, raft }).removeNode({ ref: HOME, force }, call);
+    return openControl({ store, clock, random, raft }).removeNode({ ref: HOME, force, seen }, call);
+  };
+  /** The fingerprint that a listing of the node's records has. */
+  const fingerprint = () => {
+    const { view } = cluster.harness.store;
+    return dataFingerprint(described(view, [...view.volumeCopy.by("node", HOME)].map(unlisted)));
   };
   const constrain = (constraints: readonly string[]) =>
     cluster.harness.respec(cluster.service("db").id, (spec) => ({
@@ -94,6 +101,23 @@ describe("the rule for data, with default settings", () => {
       .tasks(cluster.service(name).id)
       .filter((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING)
       .map(({ nodeId }) => nodeId);
+
+  it("removes a node only with the data that the caller has seen, however its tasks have changed", async () => {
+    const refusal = errorWith({ code: "failed-precondition", reason: "changed-meanwhile" });
+    const empty = fingerprint();
+    await createAtHome("db", { mounts: [volume("data")] });
+    await assert.rejects(removeNode(true, empty), refusal);
+    const needed = fingerprint();
+    await cluster.harness.store.update((tx) => tx.remove("service", cluster.service("db")));
+    await assert.rejects(removeNode(true, needed), refusal);
+    await pass();
+    await createAtHome("db", { mounts: [volume("data")] });
+    const seen = fingerprint();
+    await cut();
+    await pass();
+    await removeNode(false, seen);
+    assert.equal(cluster.harness.store.view.node.get(HOME), undefined);
+  });
 
   /** What happens, and what ends it. */
   const EVENTS: Record<string, readonly (() => Promise<unknown>)[]> = {

@@ -186,7 +186,9 @@ describe("a file that is mounted without :ro", () => {
     assert.notEqual(homeOf(), "node1");
     const { store, clock } = cluster.harness;
     const modules = { store, clock, raft: { status: () => ({ members: [] }) } };
-    await removeNode(modules as never, { ref: "node2", force: false }, { signal } as never);
+    await removeNode(modules as never, { ref: "node2", force: false, seen: "" }, {
+      signal,
+    } as never);
     await pass(60_000);
     assert.equal(homeOf(), "node1");
   });

@@ -402,7 +402,9 @@ describe("a volume that only the image declares", () => {
     await announceShutdown(NodeState.DOWN);
     const { store, clock } = cluster.harness;
     const modules = { store, clock, raft: { status: () => ({ members: [] }) } };
-    await removeNode(modules as never, { ref: "node2", force: false }, { signal } as never);
+    await removeNode(modules as never, { ref: "node2", force: false, seen: "" }, {
+      signal,
+    } as never);
     await pass(60_000);
     assert.equal(homeOf(), undefined);
     assert.equal(store.view.volumeCopy.get(`node2/docker/${VOLUME}`)?.isEmpty, false);

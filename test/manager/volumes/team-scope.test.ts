@@ -16,6 +16,7 @@ import { MountType } from "../../../proto/generated.ts";
 import { planMounts } from "../../../worker/runtime/process/mount-plan.ts";
 import { Volumes } from "../../../worker/runtime/process/volumes.ts";
 import { BackupWorld } from "../backups/backup-world.ts";
+import { isReplacedName } from "../../../contract/local-volume.ts";
 import { END, tarMember } from "../../../contract/volume-archive/tar-blocks.ts";
 import { aService } from "../../fakes/objects.ts";
 import { errorWith } from "../../assert-error.ts";
@@ -32,6 +33,11 @@ describe("a member's operations on data", () => {
   const work = make("UserVolumeWork", { volume, force: true });
   const move = { service: "db", slot: 1, node: "m1", overwrite: true };
   const choice = make("ChooseVolumeWork", { volume, node: "w1" });
+  const teamsOfSetAside = () =>
+    [...world.store.view.volumeCopy.all()]
+      .filter(({ name }) => isReplacedName(name))
+      .map(({ nodeId, teamId }) => `${nodeId} ${teamId}`)
+      .toSorted();
 
   beforeEach(async () => {
     world = new BackupWorld();
@@ -96,6 +102,38 @@ describe("a member's operations on data", () => {
     assert.deepEqual((await shownVolumes(as("red"), ALL, signal)).volumes, []);
     assert.equal((await shownVolumes(as("blue"), ALL, signal)).volumes.length, 2);
   });
+
+  it("leaves unrelated data of the same name with the former team, wherever that was set aside", async () => {
+    await world.backUp("db", "w1", "data");
+    const archive = fs.readFileSync(world.backupsOn("m1")[0]!);
+    await new Volumes(world.path("m1", "volumes")).create("data", { [TEAM_ID_LABEL]: "red" });
+    await world.fill("m1", "data", "unrelated");
+    for (const node of ["w1", "m1"])
+      await restoreVolume({ ...work, node, overwrite: true }, world.modules, world.client(archive));
+    await world.store.update((tx) => {
+      for (const name of ["red", "blue"]) tx.create("team", teamOf(name));
+    });
+    await world.store.update((tx) => giveVolumes(tx, [tx.view.service.resolve("db")], "blue"));
+    assert.deepEqual(teamsOfSetAside(), ["m1 red", "w1 blue"]);
+  });
+
+  for (const [whose, users, team] of [
+    ["unrelated data", [], "red"],
+    ["data that the service has left behind", ["db"], "blue"],
+  ] as const)
+    it(`gives ${whose} to team ${team} if a recovery has set it aside before the service goes to team blue`, async () => {
+      await world.backUp("db", "w1", "data");
+      await new Volumes(world.path("m1", "volumes")).create("data", { [TEAM_ID_LABEL]: "red" });
+      await world.fill("m1", "data", "other");
+      await world.claim("m1", "data", users, true);
+      await world.lose("w1");
+      await world.recover();
+      await world.store.update((tx) => {
+        for (const name of ["red", "blue"]) tx.create("team", teamOf(name));
+      });
+      await world.store.update((tx) => giveVolumes(tx, [tx.view.service.resolve("db")], "blue"));
+      assert.deepEqual(teamsOfSetAside(), [`m1 ${team}`]);
+    });
 
   it("leaves another team's data with it when a recovery sets that aside", async () => {
     await world.backUp("db", "w1", "data");

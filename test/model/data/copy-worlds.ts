@@ -275,7 +275,12 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
     (stage) => {
       const { nodeId, volume } = stage.place(0);
       const replaced = { ...volume, name: `${volume.name}.skep-replaced-20270101T000000Z` };
-      noteReplaced(stage.tx, { nodeId, volume: replaced }, "blue", () => "replaced");
+      noteReplaced(
+        stage.tx,
+        { nodeId, volume: replaced },
+        { teamId: "blue", formerServices: [] },
+        () => "replaced",
+      );
     },
     (stage) => noteRestored(stage.tx, stage.place(0), { dataId: "first", nowMs: 50 }),
     (stage) => noteRestoredFor(stage.tx, stage.place(0), { service: "shop_db", slot: 1 }, "shop"),

@@ -146,7 +146,7 @@ export async function runRequest(
     case "activate":
       return await setAvailability(client, request.node, NodeAvailability.ACTIVE);
     case "node rm":
-      return await control.removeNode({ ref: request.node, force: true }, client.call);
+      return await control.removeNode({ ref: request.node, force: true, seen: "" }, client.call);
     case "recover":
       return await client.work({
         kind: "recover",

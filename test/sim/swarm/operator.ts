@@ -56,7 +56,7 @@ export class Operator extends Person {
   /** Removes a node that is not a manager. Managers that are told to leave are not removed. */
   async #removeDemoted(api: ControlApi, call: Call): Promise<void> {
     const [node] = await this.#machines(api, call, ({ role }) => role === NodeRole.WORKER);
-    if (node) await api.removeNode({ ref: node.id, force: true }, call);
+    if (node) await api.removeNode({ ref: node.id, force: true, seen: "" }, call);
   }
 
   /** Machines that run no tasks: current, former and possible managers. */

@@ -21,7 +21,7 @@ export class Remover extends Person {
       const { nodes } = await api.listNodes(all, call);
       const workers = nodes.filter(({ id }) => id.startsWith("w") && !STAYING.includes(id));
       const node = workers[this.random.int(Math.max(1, workers.length))];
-      if (node) await api.removeNode({ ref: node.id, force: true }, call);
+      if (node) await api.removeNode({ ref: node.id, force: true, seen: "" }, call);
     };
   }
 }
