@@ -12,6 +12,7 @@ function pointJson(point: Point | null): UsagePoint {
     CPUs: Number(cpus.toFixed(4)),
     MemoryBytes: memoryBytes,
     Failures: failures,
+    Unmeasured: point?.unmeasured || undefined,
   };
 }
 

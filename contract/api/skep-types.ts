@@ -501,6 +501,8 @@ export interface UsagePoint {
   readonly MemoryBytes: number;
   /** Tasks that have failed since the point before. */
   readonly Failures: number;
+  /** Running tasks whose usage is missing from the sums, wholly or for memory. Absent if there are none. */
+  readonly Unmeasured?: number;
 }
 
 /** `GET /skep/v1/usage`, and that of a service or node. Oldest first. */

@@ -10,3 +10,8 @@ export function measured(
 ): number | undefined {
   return point?.MemoryBytes || point?.[field] ? point[field] : undefined;
 }
+
+/** What goes before a sum of `point` that lacks some running tasks; otherwise empty. */
+export function partialMark(point: UsagePoint | undefined): string {
+  return point?.Unmeasured ? "at least " : "";
+}

@@ -4,7 +4,7 @@ import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { ENDED } from "../api.ts";
 import { cpusText, sizeText } from "../core/text.ts";
 import { lastMinutes } from "../core/time-range.ts";
-import { measured } from "../core/usage.ts";
+import { measured, partialMark } from "../core/usage.ts";
 import type { Plot, PlotOptions } from "../ui/plot.ts";
 import { useAnswer, type Answer } from "../use-answer.ts";
 
@@ -69,10 +69,11 @@ function Chart({ measure, usage }: { measure: Measure; usage: Usage }): JSX.Elem
   const value = isTotal
     ? values.reduce<number>((sum, one) => sum + (one ?? 0), 0)
     : (values.at(at ?? -1) ?? null);
+  const mark = kind === "count" ? "" : partialMark(usage.Points.at(at ?? -1));
   return (
     <figure class="chart">
       <figcaption>
-        <span>{title}</span> <b>{value === null ? "not measured" : format(value)}</b>{" "}
+        <span>{title}</span> <b>{value === null ? "not measured" : mark + format(value)}</b>{" "}
         <small>{at === undefined ? (isTotal ? "in this time" : "now") : momentOf(usage, at)}</small>
       </figcaption>
       <div ref={element} aria-hidden="true" />

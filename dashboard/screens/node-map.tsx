@@ -5,7 +5,7 @@ import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { columnsOf, tilesOf, TILES_MAX, type Column } from "../core/columns.ts";
 import { nodeState, roleOf } from "../core/states.ts";
 import { cpusText, sizeText } from "../core/text.ts";
-import { measured } from "../core/usage.ts";
+import { measured, partialMark } from "../core/usage.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
 import { NodeStateLabel } from "../ui/state.tsx";
@@ -44,6 +44,7 @@ export function Gauge(props: {
   return (
     <div class={`gauge ${(used ?? 0) > 0.9 * all ? "warn" : ""}`}>
       <span>
+        {used !== undefined && partialMark(props.point)}
         {text(used ?? reserved)} of {text(all)} {of === "cpu" ? "CPUs " : ""}
         {used === undefined ? `reserved${whose}` : "in use"}
       </span>

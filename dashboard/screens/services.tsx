@@ -7,7 +7,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { Usage } from "../../contract/api/skep-types.ts";
 import { serviceRows, whatRuns, type ServiceRow } from "../core/service-rows.ts";
 import { cpusText, sizeText } from "../core/text.ts";
-import { measured } from "../core/usage.ts";
+import { measured, partialMark } from "../core/usage.ts";
 import { serviceLink, stackLink } from "../route.ts";
 import { Filter, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
@@ -43,7 +43,7 @@ function columnsOf(usage: Usage | undefined): readonly Column<ServiceRow>[] {
       measured(usage?.Latest[service.ID], field) ?? -1;
     const cell = (row: ServiceRow): string => {
       if (row.running === 0) return "";
-      return key(row) < 0 ? "unknown" : text(key(row));
+      return key(row) < 0 ? "unknown" : partialMark(usage?.Latest[row.service.ID]) + text(key(row));
     };
     return { title, class: "minor number", key, cell };
   };

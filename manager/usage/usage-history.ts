@@ -1,7 +1,7 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import { ownerOf } from "../../model/owner.ts";
-import { stateOf, hasFailed } from "../../model/task-state.ts";
+import { stateOf, hasFailed, isWanted } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import {
   ChangeKind,
@@ -20,14 +20,14 @@ import { cpusBetween } from "../autoscale/samples.ts";
 import type { WithStore } from "../store/controller.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreEvent } from "../store/tables.ts";
-import { NO_USE, POINTS_MAX, Series, type Use } from "./series.ts";
+import { NO_USE, POINTS_MAX, Series, sumOf, type Use } from "./series.ts";
 
 /** Time between two points. A swarm with many tasks has a longer one, so that the leader gets 200 samples a second at most. */
 const PERIOD_MIN_MS = 30_000;
 const PERIOD_MS_PER_TASK = 5;
 /** Maximum number of tasks that a node measures in one period. A node with more rotates through them. */
 const NODE_TASKS_MAX = 200;
-/** Maximum number of services and nodes with a history, which takes 1.5 kB each. */
+/** Maximum number of services and nodes with a history, which takes 2 kB each. */
 const SERIES_MAX = 10_000;
 const DEPLOYMENTS_MAX = 200;
 /** Maximum number of points, of all series together, in one response to a follower. */
@@ -70,7 +70,9 @@ export class UsageHistory {
     try {
       for (;;) {
         await sleep(this.#clock, this.#periodMs, signal);
-        await inSlices([...this.#tasks.keys()], (id) => this.#count(id), this.#clock, signal);
+        await inSlices([...this.#tasks.keys()], (id) => this.#prune(id), this.#clock, signal);
+        const tasks = [...this.#store.view.task.all()];
+        await inSlices(tasks, (task) => this.#count(task), this.#clock, signal);
         this.#addPoint(this.#clock.now(), this.#sums);
         this.#sums.clear();
       }
@@ -116,16 +118,10 @@ export class UsageHistory {
     const isPart = (key: string): boolean =>
       id === SWARM && key !== SWARM && (!team || ownerOf(service.get(key)?.spec ?? null) === team);
     const parts = [...this.#series.keys()].filter(isPart);
-    const pointOf = (keys: readonly string[], age: number): UsagePoint => {
-      const point = { ...NO_USE, atMs: this.#times.at(-1 - age) ?? 0 };
-      for (const key of keys) {
-        const use = this.#series.get(key)?.at(age) ?? NO_USE;
-        point.cpus += use.cpus;
-        point.memoryBytes += use.memoryBytes;
-        point.failures += use.failures;
-      }
-      return point;
-    };
+    const pointOf = (keys: readonly string[], age: number): UsagePoint => ({
+      ...keys.map((key) => this.#series.get(key)?.at(age) ?? NO_USE).reduce(sumOf, NO_USE),
+      atMs: this.#times.at(-1 - age) ?? 0,
+    });
     const summed = id === SWARM && team ? parts : [id];
     return make("ReportUsageResponse", {
       points: this.#times.map((_, at, all) => pointOf(summed, all.length - 1 - at)),
@@ -179,29 +175,28 @@ export class UsageHistory {
     }
   }
 
-  #count(taskId: string): void {
-    const { view } = this.#store;
-    const task = view.task.get(taskId);
-    const measured = this.#tasks.get(taskId);
-    const isReady = view.node.get(task?.nodeId ?? "")?.status?.state === NodeState.READY;
-    if (!task || !measured || !runs(task) || !isReady) this.#tasks.delete(taskId);
-    else
-      this.#add(task, {
-        cpus: measured.cpus,
-        memoryBytes: measured.sample.memoryBytes,
-        failures: 0,
-      });
+  #isOnReadyNode({ nodeId }: Task): boolean {
+    return this.#store.view.node.get(nodeId)?.status?.state === NodeState.READY;
   }
 
-  #add({ serviceId, nodeId }: Task, { cpus, memoryBytes, failures }: Use): void {
-    for (const key of new Set([SWARM, serviceId, nodeId])) {
-      const sum = this.#sums.get(key) ?? NO_USE;
-      this.#sums.set(key, {
-        cpus: sum.cpus + cpus,
-        memoryBytes: sum.memoryBytes + memoryBytes,
-        failures: sum.failures + failures,
-      });
-    }
+  #prune(taskId: string): void {
+    const task = this.#store.view.task.get(taskId);
+    if (!task || !runs(task) || !this.#isOnReadyNode(task)) this.#tasks.delete(taskId);
+  }
+
+  #count(task: Task): void {
+    if (!runs(task) || task.serviceId === "") return;
+    // A lost node's task keeps its last state after it was replaced.
+    if (!isWanted(task) && !this.#isOnReadyNode(task)) return;
+    const { cpus = 0, sample } = this.#tasks.get(task.id) ?? {};
+    // Every running task uses memory, so a sample without any has not measured it.
+    const memoryBytes = sample?.memoryBytes ?? 0;
+    this.#add(task, { cpus, memoryBytes, failures: 0, unmeasured: memoryBytes > 0 ? 0 : 1 });
+  }
+
+  #add({ serviceId, nodeId }: Task, use: Use): void {
+    for (const key of new Set([SWARM, serviceId, nodeId]))
+      this.#sums.set(key, sumOf(this.#sums.get(key) ?? NO_USE, use));
   }
 
   #addPoint(atMs: number, sums: ReadonlyMap<string, Use>): void {

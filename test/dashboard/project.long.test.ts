@@ -3,7 +3,7 @@ import fs from "node:fs";
 import path from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import type { Caller } from "../../contract/api/skep-types.ts";
+import type { Caller, Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
 import { useCluster } from "../system/cluster.ts";
@@ -110,6 +110,35 @@ describe("a project in the dashboard", function () {
       .first()
       .waitFor({ state: "detached" });
     await line("db.1db is up").waitFor();
+  });
+
+  it("marks each sum of usage that lacks some tasks", async () => {
+    const pointAt = (minute: number, Unmeasured?: number): UsagePoint => ({
+      Time: new Date(minute * 60_000).toISOString(),
+      CPUs: 0.5,
+      MemoryBytes: 2 ** 20,
+      Failures: 0,
+      Unmeasured,
+    });
+    const [whole, partial] = [pointAt(1), pointAt(2, 1)];
+    const Latest = {
+      [(await cluster.service("shop_db")).ID]: whole,
+      [(await cluster.service("shop_web")).ID]: partial,
+      [(await cluster.object(cluster.node("m1"))).ID]: whole,
+      [(await cluster.object(cluster.node("w1"))).ID]: partial,
+    };
+    const json: Usage = { Points: [whole, partial], Deployments: [], Latest };
+    await page.route("**/api/skep/v1/usage*", (route) => route.fulfill({ json }));
+    await open("stacks/shop");
+    await page.getByRole("row", { name: /^shop_web .* at least 0\.5 at least 1MiB$/ }).waitFor();
+    await page.getByRole("row", { name: /^shop_db .* 3600 0\.5 1MiB$/ }).waitFor();
+    await open("");
+    await page.getByText("Memory at least 1MiB now").waitFor();
+    await page.getByText("Restarts 0 in this time").waitFor();
+    const gauge = (node: string, text: RegExp): Promise<void> =>
+      page.getByLabel(`Node ${node}`).getByText(text).waitFor();
+    await gauge("w1", /^at least 1MiB of/);
+    await gauge("m1", /^1MiB of/);
   });
 
   it("is backed up from its page, and then shows the backup", async () => {

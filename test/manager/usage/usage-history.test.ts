@@ -34,13 +34,13 @@ describe("the history of resource usage", () => {
   });
 
   /** Lets the nodes send heartbeats. Each task uses half a CPU and 1,000 bytes. */
-  async function beat(seconds: number): Promise<void> {
+  async function beat(seconds: number, nodeIds = ["node1", "node2"]): Promise<void> {
     const sampleOf = (taskId: string): LoadSample => {
       const atMs = cluster.clock.now();
       return { taskId, atMs, cpuNs: cluster.clock.monotonic() * 5e5, memoryBytes: 1_000 };
     };
     for (let passed = 0; passed < seconds; passed += 5) {
-      for (const id of ["node1", "node2"])
+      for (const id of nodeIds)
         history.exchange(id, history.exchange(id, []).map(sampleOf));
       await cluster.clock.advance(5_000);
     }
@@ -127,6 +127,24 @@ describe("the history of resource usage", () => {
     await open(600);
     await beat(180);
     assert.deepEqual(last("web"), [300, 600_000, 0]);
+  });
+
+  it("says how many running tasks a sum lacks", async () => {
+    await open(4);
+    const unmeasured = (): number[] =>
+      ["", "web", "node1", "node2"].map((id) => history.report({ id }).points.at(-1)!.unmeasured);
+    await beat(65, ["node1"]);
+    assert.deepEqual(last("web"), [1, 2_000, 0]);
+    assert.deepEqual(unmeasured(), [2, 2, 0, 2]);
+    await beat(65);
+    assert.deepEqual(unmeasured(), [0, 0, 0, 0]);
+    const { id: taskId } = cluster.running("web").find(({ nodeId }) => nodeId === "node1")!;
+    history.exchange("node1", [make("LoadSample", { taskId })]);
+    await cluster.clock.advance(30_000);
+    assert.deepEqual(unmeasured(), [1, 1, 1, 0]);
+    await cluster.setNodeState("node2", NodeState.DISCONNECTED);
+    await cluster.clock.advance(30_000);
+    assert.deepEqual(unmeasured(), [3, 3, 1, 2]);
   });
 
   it("counts failures once, and ignores down nodes and reports about other nodes' tasks", async () => {
