@@ -33,7 +33,7 @@ import { ImageReplicator } from "./images/keep-images.ts";
 import type { Client } from "./node-work/client.ts";
 import type { DataModules } from "./volumes/modules.ts";
 import { planMoves } from "./volumes/moves/move-survey.ts";
-import { moveReplica } from "./volumes/moves/move.ts";
+import { moveReplica, type RecordMove } from "./volumes/moves/move.ts";
 import { unneededImages } from "./images/needed-images.ts";
 import { ImageRestorer } from "./backups/offsite/restore-images.ts";
 import { planRestore } from "./backups/restore-operation.ts";
@@ -233,8 +233,11 @@ export class DataWork {
         const plan = await planMoves(work.planMoves, { ...modules, isForced: true }, signal);
         return client.send({ kind: "inventory", inventory: make("Inventory", { plan }) });
       }
-      case "move":
-        return moveReplica(work.move, { ...forcedBy(work.move), images }, client);
+      case "move": {
+        const record: RecordMove = (fields, move) =>
+          this.#operations.recordMove(fields, move, client, this.#life);
+        return moveReplica(work.move, { ...forcedBy(work.move), images, record }, client);
+      }
       case "backup":
       case "restore":
       case "recover":

@@ -195,12 +195,12 @@ export interface PlannedVolume {
   readonly Source?: string;
 }
 
-/** A backup, restore or recovery that is under way, or has ended recently. */
+/** A backup, restore, recovery or move that is under way, or has ended recently. */
 export interface DataOperation {
   readonly ID: string;
-  /** `backup`, `stack-backup`, `restore`, `drill` or `recovery`; `download` and `upload` for an archive that goes to a client or comes from one. */
+  /** `backup`, `stack-backup`, `restore`, `drill`, `recovery` or `move`; `download` and `upload` for an archive that goes to a client or comes from one. */
   readonly Kind: string;
-  /** The name of its service, stack, node or volume. */
+  /** The name of its service, stack, node or volume, or the replica of a move. */
   readonly Subject: string;
   readonly ServiceID?: string;
   /** `waiting`, `running`, `succeeded` or `failed`. */

@@ -302,7 +302,7 @@ export const SKEP_ROUTES = {
     "dashboard",
     "untimed",
   ),
-  /** listDataOperations: The backups, restores and recoveries that are under way, or have ended recently. */
+  /** listDataOperations: The backups, restores, recoveries and moves that are under way, or have ended recently. */
   "GET /skep/v1/volume-operations": route<Get<readonly Data.DataOperation[]>>(
     view("team"),
     "dashboard",

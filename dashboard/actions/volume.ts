@@ -37,7 +37,7 @@ function move(
       ...(sharing.length > 0
         ? [`Those that share the volume are stopped and moved too: ${namesText(sharing)}.`]
         : []),
-      "Only this dialog says if it fails.",
+      "The Volumes screen shows how it ends.",
     ],
     command: (values) =>
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),

@@ -3,7 +3,7 @@ import { isBackedUp } from "../../contract/views/backups.ts";
 import { lastBackups, lastBackupText, type LastBackup } from "../../client/views/last-backup.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 import { localVolumes } from "../../contract/views/volumes.ts";
-import type { VolumeBackups } from "../../contract/api/data-types.ts";
+import type { DataOperation, VolumeBackups } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
@@ -31,25 +31,21 @@ const SET_COLUMNS: readonly Column<BackupSet>[] = [
 /** Operations have no events, so they are read again at this interval. */
 const OPERATIONS_MS = 5_000;
 
-/** The latest backup and restore of each subject, as the managers have stored them. */
+/** The latest operation of each kind and subject, as the managers have stored it, if that one `isShown`. */
 export function Operations(props: {
   readonly now: number;
-  readonly isShown?: (subject: string) => boolean;
+  readonly isShown: (operation: DataOperation) => boolean;
 }): JSX.Element {
-  const { now, isShown = () => true } = props;
+  const { now, isShown } = props;
   const key = `${usePage().done} ${Math.floor(now / OPERATIONS_MS)}`;
   const { value = [], error } = useAnswer("GET /skep/v1/volume-operations", {}, key);
   if (error !== "") return <p class="quiet">The operations cannot be read: {error}</p>;
   const latest = new Map(
     value
-      .filter(({ Subject }) => isShown(Subject))
       .toSorted((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt))
       .map((one) => [`${capitalize(one.Kind.replace("-", " "))} of ${one.Subject}`, one]),
   );
-  // The table has the backups that have succeeded.
-  const shown = [...latest].filter(
-    ([, one]) => one.Phase !== "succeeded" || one.Kind === "restore",
-  );
+  const shown = [...latest].filter(([, one]) => isShown(one));
   return (
     <>
       {shown.map(([title, { Phase, CreatedAt, Error, Warning }]) => (
@@ -59,6 +55,11 @@ export function Operations(props: {
       ))}
     </>
   );
+}
+
+/** Whether an operation is shown above the table of backups, which has those that have succeeded. */
+export function isBesideBackups({ Kind, Phase }: DataOperation): boolean {
+  return Kind === "restore" || (Kind !== "move" && Phase !== "succeeded");
 }
 
 /** The sets of backups that belong to `services`, or else all of them. */
@@ -141,7 +142,7 @@ export function StackBackups(props: {
   const actions = withData.length > 0 ? stackBackupActions(name, hasSets) : [];
   return (
     <Card title="Backups" tools={<Actions of={actions} />}>
-      <Operations now={now} isShown={(subject) => subject === name || isOwn(subject)} />
+      <Operations now={now} isShown={(one) => isBesideBackups(one) && (one.Subject === name || isOwn(one.Subject))} />
       <Table
         columns={columns}
         rows={withData}

@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { isUnused, userName, userText } from "../../contract/views/inventory.ts";
 import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { NodeVolume } from "../../contract/api/data-types.ts";
+import type { DataOperation, NodeVolume } from "../../contract/api/data-types.ts";
 import { incomingName, isAnonymousName } from "../../contract/local-volume.ts";
 import { volumeActions } from "../actions/volume.ts";
 import { browserClock } from "../browser-clock.ts";
@@ -16,13 +16,15 @@ import { Card, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
-import { BackupSets, Operations } from "./backups.tsx";
+import { BackupSets, isBesideBackups, Operations } from "./backups.tsx";
 import { Findings } from "./findings.tsx";
 import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
 
 /** The end of an operation has no event, so the list is read again at this interval while a volume is busy. */
 const BUSY_MS = 3_000;
+/** How long a move that has succeeded is shown. One that has failed stays until the replica's next move. */
+const MOVED_MS = 3_600_000;
 
 function withoutUsers(volume: NodeVolume): string {
   if (volume.IsBusy) return "";
@@ -147,11 +149,16 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
     actionsColumn((one) => volumeActions(one, swarm)),
   ];
   const idOf = ({ NodeID, Runtime, Name }: NodeVolume): string => `${NodeID} ${Runtime} ${Name}`;
+  const isShownMove = ({ Kind, ServiceID, Phase, Until = "" }: DataOperation): boolean =>
+    Kind === "move" &&
+    swarm.services.some(({ ID }) => ID === ServiceID) &&
+    (Phase !== "succeeded" || now - Date.parse(Until) < MOVED_MS);
   return (
     <>
       <Title text="Volumes" />
       <Findings swarm={swarm} findings={findings.filter(({ Code }) => Code.startsWith("volume"))} />
       <SkippedNodes {...answer} />
+      <Operations now={now} isShown={isShownMove} />
       {movesIn(volumes, nodeOf).map((text) => (
         <p key={text} class="outcome">
           {text}
@@ -161,7 +168,7 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
         <Table columns={columns} rows={volumes} idOf={idOf} empty="No node has a volume." />
       )}
       <Card title="Backups">
-        <Operations now={now} />
+        <Operations now={now} isShown={isBesideBackups} />
         <BackupSets answer={backups} services={swarm.services} />
       </Card>
     </>

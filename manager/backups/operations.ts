@@ -2,7 +2,7 @@
  * Runs the operations on data (docs/decisions/0034-operations-on-data.md). Each is stored before it has any effect, and
  * made in attempts. An attempt starts from the beginning, so a new leader continues an operation by making another one.
  */
-import { abortable, onAbort } from "../../lib/abort.ts";
+import { abortable, cancelled, onAbort } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
 import {
   failedPrecondition,
@@ -40,6 +40,9 @@ const AGAIN_MS = 5_000;
 const RUNNING_MAX = { all: 64, team: 16 };
 /** How many backups of the swarm's schedule run at once. They are all due at the same time, and each interrupts a service. */
 const SWARM_BACKUPS_MAX = 2;
+
+/** The error of a move whose client or leader has gone. That may have happened before or after the replica changed nodes. */
+export const MOVE_INTERRUPTED = 'it was interrupted. "swarm volume ls" shows where the data is';
 
 /** Makes one attempt at an operation, and throws if that fails. */
 export type Handler = (
@@ -79,6 +82,8 @@ export class Operations {
    * stored.
    */
   readonly #notBeforeMs = new Map<string, number>();
+  /** The IDs of the moves that run on this leader. */
+  readonly #moves = new Set<string>();
   #wake: () => void = () => {};
 
   constructor(modules: DataModules, handler: Handler) {
@@ -159,6 +164,44 @@ export class Operations {
   }
 
   /**
+   * Runs `move` at once, and stores that it runs and how it has ended. It is neither queued nor retried. If its result is
+   * not stored, as after a change of leader, it gets an attempt, which fails with {@link MOVE_INTERRUPTED}.
+   * @param life aborts when the leadership ends
+   */
+  async recordMove(
+    fields: Fields<DataOperation>,
+    move: () => Promise<void>,
+    client: Client,
+    life: AbortSignal,
+  ): Promise<void> {
+    const { clock, log } = this.#modules;
+    const begun = { kind: "move", phase: Phase.RUNNING, attempts: 1, dueAtMs: clock.now() };
+    let id = "";
+    let failure: Failure | undefined;
+    try {
+      await this.table.create(
+        { ...fields, ...begun, step: "move", stepSinceMs: begun.dueAtMs },
+        client.signal,
+        (given) => this.#moves.add((id = given)),
+      );
+      await move();
+    } catch (error) {
+      failure = { error: client.signal.aborted ? cancelled(MOVE_INTERRUPTED) : error };
+      throw error;
+    } finally {
+      try {
+        if (this.#isUnfinished(id))
+          await this.table.change(id, (one) => afterAttempt(one, failure, false, clock.now()), life);
+      } catch (error) {
+        const { subject } = fields;
+        log.warn({ subject, reason: messageOf(error) }, "the result of a move was not stored");
+      }
+      this.#moves.delete(id);
+      this.#wake();
+    }
+  }
+
+  /**
    * Whether {@link begin} would refuse such an operation now. The stored phase is not enough: an attempt starts before
    * RUNNING is stored, and ends after its result is stored.
    */
@@ -182,7 +225,9 @@ export class Operations {
   #startDue(scope: Scope): number | undefined {
     const { clock, store } = this.#modules;
     let nextMs = Infinity;
-    const open = this.table.all().filter((one) => !hasEnded(one) && !this.#running.has(one.id));
+    const open = this.table
+      .all()
+      .filter((one) => !hasEnded(one) && !this.#running.has(one.id) && !this.#moves.has(one.id));
     for (const operation of open.sort((a, b) => a.dueAtMs - b.dueAtMs)) {
       const { id, phase, untilMs, serviceId } = operation;
       // An operation that is stored as RUNNING was left by an earlier leader, and is due at once. So is one whose delay

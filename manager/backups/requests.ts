@@ -14,7 +14,7 @@ import { backUpStack, STACK_BACKUP, stackSetsOf } from "./back-up-stack.ts";
 import { backUpVolume } from "./back-up.ts";
 import { drillOf, untilNoDrillRuns } from "./drill-schedule.ts";
 import { drillService } from "./drill.ts";
-import type { Handler, Operations } from "./operations.ts";
+import { MOVE_INTERRUPTED, type Handler, type Operations } from "./operations.ts";
 import {
   lostNodeId,
   mustBeLost,
@@ -28,7 +28,7 @@ import { restoreVolume } from "./restore.ts";
 import { coveringServicesOf } from "./covering-services.ts";
 import { backupOf } from "./schedule.ts";
 
-/** Dispatches a stored operation to its work. A download or an upload fails here, since it needs its client's connection. */
+/** Dispatches a stored operation to its work. A move, a download or an upload fails here, since it needs its client's connection. */
 export function handlerOf(leader: LeaderParts): Handler {
   return (operation, modules, attempt, operations) => {
     const { backup, restore, recovery } = operation;
@@ -39,6 +39,7 @@ export function handlerOf(leader: LeaderParts): Handler {
     if (operation.kind === STACK_BACKUP)
       return backUpStack(operation, operations, { ...modules, ...leader }, attempt);
     if (operation.kind === "drill") return drillService(operation, modules, attempt);
+    if (operation.kind === "move") throw new SwarmError("cancelled", MOVE_INTERRUPTED);
     const text = "its client was connected to the previous leader: run the command again";
     throw new SwarmError("cancelled", text);
   };

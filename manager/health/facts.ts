@@ -32,7 +32,7 @@ export interface Facts {
   readonly volumes?: readonly NodeVolume[] | undefined;
   /** Undefined also for a role that may not list images. */
   readonly keptImages?: readonly KeptImage[] | undefined;
-  /** Backups, restores and recoveries. Undefined also for a role that may not list volumes. */
+  /** Backups, restores, recoveries and moves. Undefined also for a role that may not list volumes. */
   readonly operations?: readonly DataOperation[] | undefined;
   /** Also undefined for users who are not admins. */
   readonly offsite?: Offsite | undefined;

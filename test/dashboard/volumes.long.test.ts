@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import type { Browser, Locator, Page } from "playwright-core";
 import type { Caller } from "../../contract/api/skep-types.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "../system/cluster.ts";
+import type { RunningCommand } from "../system/swarm-process.ts";
 import { chromiumPath, linkOf, openBrowser } from "./open-browser.ts";
 import { assertReadable } from "./readable.ts";
 
@@ -63,42 +65,89 @@ describe("the volume of a stopped replica in the dashboard", function () {
   });
 });
 
-describe("a running move in the dashboard", function () {
+describe("a move in the dashboard, after a reload", function () {
   this.timeout(3 * WAIT_MS);
   const cluster = useCluster(chromiumPath() === "" ? 0 : 1, 1);
+  let browser: Browser;
+  let page: Page;
+  let command: RunningCommand;
+  let [from, to] = ["m1", "w1"];
 
-  it("is shown after a reload, and its volumes have no actions until it ends", async function () {
+  const dataOn = (name: string): string =>
+    path.join(cluster.node(name).dir, "runtime/processes/volumes/data/_data");
+  const letReplicaEnd = (node: string): void =>
+    fs.writeFileSync(path.join(dataOn(node), "end"), "");
+  const moveButton = (): Locator => page.getByRole("button", { name: "Move", exact: true });
+  const outcome = (text: string | RegExp): Locator =>
+    page.locator(".outcome", { hasText: "Move of db.1" }).filter({ hasText: text });
+
+  before(async function () {
     skipWhere(this, chromiumPath() === "" ? "needs Chromium" : sandboxRefusal());
     const Target = path.join(cluster.root, "mnt");
     fs.mkdirSync(Target);
-    // The move waits for the replica, which ends only when the test lets it.
+    // A move waits for the replica, which ends only when the test lets it.
     await cluster.create("db", {
-      script: `trap 'until [ -e ${Target}/end ]; do sleep 0.1; done; exit' TERM; echo row >${Target}/rows; while :; do sleep 0.1; done`,
+      script: `trap 'until [ -e ${Target}/end ]; do sleep 0.1; done; rm ${Target}/end; exit' TERM; echo row >${Target}/rows; while :; do sleep 0.1; done`,
       container: { Mounts: [{ Type: "volume", Source: "data", Target }], StopGracePeriod: 120e9 },
     });
     await cluster.running("db", 1);
-    const dataOn = (name: string): string =>
-      path.join(cluster.node(name).dir, "runtime/processes/volumes/data/_data");
-    const [from, to] = fs.existsSync(dataOn("m1")) ? ["m1", "w1"] : ["w1", "m1"];
-    await using browser = await openBrowser(chromiumPath());
-    const page = await browser.newPage();
+    if (!fs.existsSync(dataOn(from))) [from, to] = [to, from];
+    browser = await openBrowser(chromiumPath());
+    page = await browser.newPage();
     page.setDefaultTimeout(WAIT_MS);
-    const command = cluster.node("m1").follow("dashboard", "--url");
-    try {
-      await page.goto(await linkOf(command));
-      await page.locator("nav").getByRole("link", { name: "Volumes" }).click();
-      const move = page.getByRole("button", { name: "Move", exact: true });
-      await move.click();
-      await page.locator("dialog [type=submit]").click();
-      await page.getByText("It goes on if you close this page").waitFor();
-      await page.reload();
-      await page.getByText(`Volume data is being moved from ${from} to ${to}.`).waitFor();
-      assert.equal(await page.locator("tbody").getByRole("button").count(), 0);
-      fs.writeFileSync(path.join(dataOn(from), "end"), "");
-      await page.getByRole("row").filter({ has: move }).getByRole("link", { name: to }).waitFor();
-    } finally {
-      await command.stop();
-    }
+    command = cluster.node("m1").follow("dashboard", "--url");
+    await page.goto(await linkOf(command));
+    await page.locator("nav").getByRole("link", { name: "Volumes" }).click();
+  });
+
+  after(async () => {
+    await browser?.close();
+    await command?.stop();
+  });
+
+  /** Begins a move, and reloads the page while the move waits for the replica. */
+  async function moveAndReload(): Promise<void> {
+    await cluster.running("db", 1);
+    await page.reload();
+    await moveButton().click();
+    await page.locator("dialog [type=submit]").click();
+    await page.getByText("It goes on if you close this page").waitFor();
+    await page.getByRole("dialog").getByText("Stopping db.1").waitFor();
+    await page.reload();
+    await outcome(": running.").waitFor();
+  }
+
+  it("is shown with its error when it fails", async () => {
+    await moveAndReload();
+    await cluster.changeNode(cluster.node(to), { Availability: "pause" });
+    letReplicaEnd(from);
+    const failed = outcome(`: failed. db.1 cannot run on node ${to}.`);
+    await failed.waitFor();
+    await page.reload();
+    await failed.waitFor();
+    await assertReadable(page, "a move that has failed");
+    const { out } = await cluster.node("m1").swarm("backup", "operations");
+    assert.match(out, /^move +db\.1 .* failed +1 +db\.1 cannot run/m);
+    await cluster.changeNode(cluster.node(to), { Availability: "active" });
+  });
+
+  it("replaces the last result, and its volumes have no actions until it ends", async () => {
+    await moveAndReload();
+    assert.equal(await outcome("failed").count(), 0);
+    await page.getByText(`Volume data is being moved from ${from} to ${to}.`).waitFor();
+    assert.equal(await page.locator("tbody").getByRole("button").count(), 0);
+    letReplicaEnd(from);
+    const row = page.getByRole("row").filter({ has: moveButton() });
+    await row.getByRole("link", { name: to }).waitFor();
+    await outcome(": succeeded.").waitFor();
+  });
+
+  it("is shown as interrupted when its manager was killed", async () => {
+    await moveAndReload();
+    const manager = cluster.node("m1");
+    await manager.stop("SIGKILL");
+    manager.start();
+    await outcome(": failed. it was interrupted.").waitFor();
   });
 });
 

@@ -43,7 +43,7 @@ const COMMANDS: Commands = {
     load: async () => (await import("../volume/backups.ts")).addBackupRm,
   },
   operations: {
-    description: "List running and recent backups, restores and recoveries",
+    description: "List running and recent backups, restores, recoveries and moves",
     load: async () => (await import("../volume/operations.ts")).addVolumeOperations,
   },
 };

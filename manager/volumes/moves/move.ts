@@ -6,7 +6,8 @@ import { mustWait } from "../../../model/data/volume-policy.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import { copyId, volumeKey } from "../../../model/data/volume-copies.ts";
-import type { LeftData, MoveWork } from "../../../proto/generated.ts";
+import type { Fields } from "../../../proto/codec.ts";
+import type { DataOperation, LeftData, MoveWork } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -36,6 +37,14 @@ import { imagesOf } from "../../../model/containers.ts";
 
 const JOB_WAIT_MS = 300_000;
 const REFRESH_WAIT_MS = 10_000;
+
+/** Runs `move`, and stores its beginning and its result as an operation with these `fields`. */
+export type RecordMove = (fields: Fields<DataOperation>, move: () => Promise<void>) => Promise<void>;
+
+interface MoveModules extends DataModules {
+  readonly images: ImageCopies;
+  readonly record: RecordMove;
+}
 
 /**
  * Moves replicas together with the volumes that they share. They belong to the source until the single write that
@@ -207,14 +216,11 @@ function isLasting({ kind }: LeftData): boolean {
   return kind !== "anonymous";
 }
 
-/** Refuses a move that leaves data behind without consent, and names that data. Bind mounts only cause a warning, except under the policy `wait`. */
-function announce(
-  view: StoreView,
-  { group, source }: MovePlan,
-  { leaveData }: MoveWork,
-  client: Client,
-): void {
-  const warn = (message: string): void => client.report({ step: "warning", message });
+/**
+ * Describes the data that the move leaves behind, and throws if that lacks consent. Bind mounts need none, except under
+ * the policy `wait`.
+ */
+function leftBehind(view: StoreView, { group }: MovePlan, { leaveData }: MoveWork): readonly string[] {
   const texts = group.left.map(({ kind, name, serviceName, slot, reason }) =>
     leftDataText({ Kind: kind, Name: name, Service: serviceName, Slot: slot, Reason: reason }),
   );
@@ -223,9 +229,7 @@ function announce(
   const waits = group.members.some(({ service }) => mustWait({ service, cluster, volumes }));
   if (!leaveData && group.left.some(({ kind }) => kind !== "bind" || waits))
     throw failedPrecondition(`${texts.join("; ")}. To move without this data, add --leave-data`);
-  texts.forEach(warn);
-  for (const { name } of group.members)
-    client.report({ step: "move", subject: name, node: hostnameOf(source) });
+  return texts;
 }
 
 /** Removes the leftovers of the transfers on the target and updates its records, even if the client has gone. */
@@ -244,7 +248,7 @@ async function cleanUp(
 /** See `MoveWork`. Resolves when the replicas that were running run on the target. */
 export async function moveReplica(
   request: MoveWork,
-  { images, ...modules }: DataModules & { readonly images: ImageCopies },
+  { images, record, ...modules }: MoveModules,
   client: Client,
 ): Promise<void> {
   await untilConfirmed(modules.store.view.service.resolve(request.service), modules, client.signal);
@@ -257,8 +261,15 @@ export async function moveReplica(
     sources.add(leaseVolume(modules, from));
     targets.add(leaseVolume(modules, to));
   }
-  announce(modules.store.view, first, request, client);
-  try {
+  const warnings = leftBehind(modules.store.view, first, request);
+  const [replica] = first.group.members;
+  const subject = replica?.name ?? "";
+  const stepNode = hostnameOf(source);
+  const fields = { subject, serviceId: replica?.service.id ?? "", stepSubject: subject, stepNode };
+  const run = async (): Promise<void> => {
+    for (const message of warnings) client.report({ step: "warning", message });
+    for (const { name } of first.group.members)
+      client.report({ step: "move", subject: name, node: stepNode });
     await move.prepare(images);
     const { group } = await move.switch();
     const node = hostnameOf(target);
@@ -267,6 +278,9 @@ export async function moveReplica(
     for (const task of tasks) await untilRunsAgain(modules, { task, nodeId: target.id }, client);
     for (const { name, tasks: own } of group.members)
       client.report({ step: own.length > 0 ? "moved" : "moved-stopped", subject: name, node });
+  };
+  try {
+    await record(fields, run);
   } finally {
     // Unlock the sources before the cleanup, which may hang on an unreachable target while replicas wait to restart.
     sources[Symbol.dispose]();

@@ -7,7 +7,7 @@ import type { ImageCopies } from "../../../manager/images/images.ts";
 import { Leases } from "../../../manager/node-work/leases.ts";
 import type { Client } from "../../../manager/node-work/client.ts";
 import type { DataModules } from "../../../manager/volumes/modules.ts";
-import { moveReplica } from "../../../manager/volumes/moves/move.ts";
+import { moveReplica, type RecordMove } from "../../../manager/volumes/moves/move.ts";
 import { NodeCalls } from "../../../manager/node-work/node-calls.ts";
 import { VolumeRecords } from "../../../manager/volumes/records/volume-records.ts";
 import { runDirectoryRecords } from "../../../manager/orchestrator/directory-records.ts";
@@ -103,7 +103,8 @@ export class MoveCluster {
   /** Moves a replica while virtual time passes. */
   move(fields: Fields<MoveWork>, isForced = false): Promise<void> {
     const images = { sendAhead: this.sendAhead } as ImageCopies;
-    const modules = { ...this.modules, images, isForced };
+    const record: RecordMove = (_, move) => move();
+    const modules = { ...this.modules, images, record, isForced };
     return this.run((client) => moveReplica(make("MoveWork", fields), modules, client));
   }
 
