@@ -2698,6 +2698,10 @@ export const descriptor = JSON.parse(`{
         "failures": {
          "type": "uint32",
          "id": 4
+        },
+        "unmeasured": {
+         "type": "uint32",
+         "id": 1840
         }
        }
       },

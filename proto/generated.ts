@@ -1614,6 +1614,8 @@ export interface UsagePoint {
   readonly memoryBytes: number;
   /** Tasks that have failed since the previous point. */
   readonly failures: number;
+  /** Running tasks whose usage is missing from the sums, wholly or for memory. */
+  readonly unmeasured: number;
 }
 
 /** The creation of a service, or the start of a rollout. */
@@ -2980,12 +2982,12 @@ export interface DrillFailure {
 export interface DataOperation {
   readonly id: string;
   readonly meta: Meta | null;
-  /** `backup`, `restore` or `recovery`, each with the field of that name. With `download` and `upload`, an archive goes to a client or comes from one, so no other leader can continue the operation. A `drill` has no field. */
+  /** `backup`, `restore` or `recovery`, each with the field of that name. With `download` and `upload`, an archive goes to a client or comes from one, so no other leader can continue the operation. A `drill` has no field. A `move` is stored only to show how it has ended. */
   readonly kind: string;
   readonly backup: BackupOperation | null;
   readonly restore: RestoreOperation | null;
   readonly recovery: RecoveryOperation | null;
-  /** The name of its service, node or volume. */
+  /** The name of its service, node or volume, or the replica of a move. */
   readonly subject: string;
   /** Empty unless it is about one service. */
   readonly serviceId: string;

@@ -142,7 +142,10 @@ export function StackBackups(props: {
   const actions = withData.length > 0 ? stackBackupActions(name, hasSets) : [];
   return (
     <Card title="Backups" tools={<Actions of={actions} />}>
-      <Operations now={now} isShown={(one) => isBesideBackups(one) && (one.Subject === name || isOwn(one.Subject))} />
+      <Operations
+        now={now}
+        isShown={(one) => isBesideBackups(one) && (one.Subject === name || isOwn(one.Subject))}
+      />
       <Table
         columns={columns}
         rows={withData}

@@ -24,7 +24,9 @@ export function areInUse(view: StoreView, serviceId: string): boolean {
   return [...view.dataOperation.all()].some((one) =>
     one.restore || one.recovery
       ? !hasEnded(one)
-      : one.phase === Phase.RUNNING && one.kind !== "move" && [serviceId, ""].includes(one.serviceId),
+      : one.phase === Phase.RUNNING &&
+        one.kind !== "move" &&
+        [serviceId, ""].includes(one.serviceId),
   );
 }
 

@@ -191,7 +191,11 @@ export class Operations {
     } finally {
       try {
         if (this.#isUnfinished(id))
-          await this.table.change(id, (one) => afterAttempt(one, failure, false, clock.now()), life);
+          await this.table.change(
+            id,
+            (one) => afterAttempt(one, failure, false, clock.now()),
+            life,
+          );
       } catch (error) {
         const { subject } = fields;
         log.warn({ subject, reason: messageOf(error) }, "the result of a move was not stored");

@@ -32,7 +32,10 @@ export class Series {
   /** The point that is `age` periods old. */
   at(age: number): Use {
     const from = ((this.#last - age + POINTS_MAX) % POINTS_MAX) * FIELDS;
-    const [cpus = 0, memoryBytes = 0, failures = 0, unmeasured = 0] = this.#values.subarray(from, from + FIELDS);
+    const [cpus = 0, memoryBytes = 0, failures = 0, unmeasured = 0] = this.#values.subarray(
+      from,
+      from + FIELDS,
+    );
     return { cpus, memoryBytes: Math.round(memoryBytes), failures, unmeasured };
   }
 }

@@ -39,7 +39,10 @@ const JOB_WAIT_MS = 300_000;
 const REFRESH_WAIT_MS = 10_000;
 
 /** Runs `move`, and stores its beginning and its result as an operation with these `fields`. */
-export type RecordMove = (fields: Fields<DataOperation>, move: () => Promise<void>) => Promise<void>;
+export type RecordMove = (
+  fields: Fields<DataOperation>,
+  move: () => Promise<void>,
+) => Promise<void>;
 
 interface MoveModules extends DataModules {
   readonly images: ImageCopies;
@@ -220,7 +223,11 @@ function isLasting({ kind }: LeftData): boolean {
  * Describes the data that the move leaves behind, and throws if that lacks consent. Bind mounts need none, except under
  * the policy `wait`.
  */
-function leftBehind(view: StoreView, { group }: MovePlan, { leaveData }: MoveWork): readonly string[] {
+function leftBehind(
+  view: StoreView,
+  { group }: MovePlan,
+  { leaveData }: MoveWork,
+): readonly string[] {
   const texts = group.left.map(({ kind, name, serviceName, slot, reason }) =>
     leftDataText({ Kind: kind, Name: name, Service: serviceName, Slot: slot, Reason: reason }),
   );

@@ -40,8 +40,7 @@ describe("the history of resource usage", () => {
       return { taskId, atMs, cpuNs: cluster.clock.monotonic() * 5e5, memoryBytes: 1_000 };
     };
     for (let passed = 0; passed < seconds; passed += 5) {
-      for (const id of nodeIds)
-        history.exchange(id, history.exchange(id, []).map(sampleOf));
+      for (const id of nodeIds) history.exchange(id, history.exchange(id, []).map(sampleOf));
       await cluster.clock.advance(5_000);
     }
   }
