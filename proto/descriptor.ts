@@ -2702,6 +2702,10 @@ export const descriptor = JSON.parse(`{
         "failures": {
          "type": "uint32",
          "id": 4
+        },
+        "unmeasured": {
+         "type": "uint32",
+         "id": 1840
         }
        }
       },
