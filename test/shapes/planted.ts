@@ -183,7 +183,10 @@ const IN_APPLICATIONS: readonly Bug[] = [
       [
         "backups/back-up.ts",
         "  /** Throws if anything has written to the volumes while they were read. */",
+        // Without its watch for late writers, which would fail the backup.
         `  async restart() {
+    this.#late?.[Symbol.dispose]();
+    this.#late = undefined;
     await this.#stopped.start().then(() => this.#stopped.stop(this.#users()));
   }`,
       ],
