@@ -57,6 +57,7 @@ import { ManagerReport, type OwnNode } from "./manager-report.ts";
 import { Store } from "./store/store.ts";
 import { unstorableBy } from "./store/unstorable.ts";
 import { followUsage } from "./usage/follow-usage.ts";
+import { recordsOn } from "./volumes/records/removal.ts";
 import { csiControllers } from "./cluster-volumes/csi-controller.ts";
 import { deadline } from "../lib/deadline.ts";
 import { hostPortText } from "../lib/host-port.ts";
@@ -186,6 +187,7 @@ export class Manager {
         evict: (nodeIds, call) => this.#leader.serving?.dispatcher.evict(nodeIds, call),
         releaseBackups: (nodeId, signal) =>
           this.#leader.serving?.work.releaseBackups(nodeId, signal),
+        recordsOn: (nodeId) => recordsOn(this.store.view, nodeId),
       }),
     );
     this.control = this.#forwarding(local);

@@ -1,6 +1,5 @@
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
-import { holdsNeededData } from "../../model/data/copy-state.ts";
 import { orphaned } from "../../model/data/image-data.ts";
 import { dataFingerprint } from "../../model/fingerprint.ts";
 import type { Call } from "../../proto/call.ts";
@@ -14,7 +13,6 @@ import {
 } from "../../proto/generated.ts";
 import { retireNode } from "../store/retire-node.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
 import type { ControlModules } from "./context.ts";
 import { mustHaveNoWriter } from "./possible-writers.ts";
 import { memberOf } from "./manager-status.ts";
@@ -40,7 +38,7 @@ function orphanSlice(tx: Transaction, nodeId: string): { tasks: Task[]; all: boo
 
 /** Errors refer to the node by the name or id that the caller used. */
 function checkRemovable(
-  { raft, store }: ControlModules,
+  { raft, store, recordsOn }: ControlModules,
   node: Node,
   { ref, force, seen }: RemoveNodeRequest,
 ): void {
@@ -56,12 +54,7 @@ function checkRemovable(
       details: { reason: "node-not-down" },
     });
   mustHaveNoWriter(store.view, node, ref);
-  if (seen === "") return;
-  const volumes = [...store.view.volumeCopy.by("node", node.id)].map((record) => ({
-    record,
-    isProtected: holdsNeededData(record, volumeLookupOf(store.view)),
-  }));
-  if (dataFingerprint(volumes) !== seen)
+  if (seen !== "" && dataFingerprint(recordsOn?.(node.id) ?? []) !== seen)
     throw failedPrecondition(
       `node ${ref} was not removed, because its data has changed since you looked at it. Look at it again first`,
       { details: { reason: "changed-meanwhile", kind: "node", name: ref } },

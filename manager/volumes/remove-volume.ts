@@ -27,19 +27,17 @@ import type { DataModules } from "./modules.ts";
 import { forget } from "./records/operation-records.ts";
 import { described } from "./records/listing.ts";
 import {
+  hasName,
   originalOf,
   protectorsOf,
   pruneClassOf,
   successorsOf,
+  withProtection,
   type ListedVolume,
 } from "./records/removal.ts";
 import { replicaName, usersOf } from "./replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 import { mayBeNeededBy } from "./records/needs.ts";
-
-function hasName(listed: NodeVolume): listed is ListedVolume {
-  return listed.volume !== null;
-}
 
 /** Whether a move, backup or restore is using the copy, or its original if it is an incoming or replaced volume. */
 function isBusy({ leases }: DataModules, { nodeId, volume }: ListedVolume): boolean {
@@ -50,8 +48,7 @@ function isBusy({ leases }: DataModules, { nodeId, volume }: ListedVolume): bool
 export function withRemovals(modules: DataModules, inventory: Inventory): Inventory {
   const { view } = modules.store;
   const volumes = inventory.volumes.filter(hasName).map((one) => ({
-    ...one,
-    isProtected: protectorsOf(view, one).length > 0,
+    ...withProtection(view, one),
     pruneClass: isBusy(modules, one) ? PruneClass.KEPT : pruneClassOf(view, one),
   }));
   return { ...inventory, volumes };

@@ -9,15 +9,7 @@ import {
   type VolumeClaim,
   type VolumeCopy,
 } from "../../proto/generated.ts";
-import {
-  claimOf,
-  isSameReplica,
-  liveClaims,
-  replicaKey,
-  volumeKey,
-  type Replica,
-  type VolumeLookup,
-} from "./volume-copies.ts";
+import { claimOf, isSameReplica, replicaKey, volumeKey, type Replica } from "./volume-copies.ts";
 
 export type Role =
   /** No replica has claimed it, as with a volume that a user has filled. A replica without a copy may take it. */
@@ -114,12 +106,6 @@ export function hasFiles({ isPresent, isEmpty }: VolumeCopy): boolean {
 export function holdsData(copy: VolumeCopy): boolean {
   if (copy.isRemote || isDeleted(copy)) return false;
   return copy.claims.length > 0 || !copy.isEmpty;
-}
-
-/** Whether the copy has data that an existing service has used, or mounts by name. */
-export function holdsNeededData(copy: VolumeCopy, lookup: VolumeLookup): boolean {
-  if (isOutdated(copy) || !holdsData(copy)) return false;
-  return liveClaims(copy, lookup).length > 0 || lookup.mounting(copy).length > 0;
 }
 
 /**

@@ -1,10 +1,5 @@
 /** Which services need the data in a copy of a volume. */
-import {
-  awaitsComparison,
-  holdsNeededData,
-  isOutdated,
-  roleOf,
-} from "../../../model/data/copy-state.ts";
+import { awaitsComparison, holdsData, isOutdated, roleOf } from "../../../model/data/copy-state.ts";
 import { Locator, type VolumeLocation } from "../../../model/data/locator.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
@@ -71,7 +66,8 @@ export function tasksWaitingFor(view: StoreView, copy: VolumeCopy): readonly Tas
 
 /** Whether the copy has data that an existing service needs or may need, so that deleting it takes an explicit flag. */
 export function isProtected(view: StoreView, copy: VolumeCopy): boolean {
-  return holdsNeededData(copy, volumeLookupOf(view));
+  if (isOutdated(copy) || !holdsData(copy)) return false;
+  return neededBy(view, copy).length > 0 || mayBeNeededBy(view, copy).length > 0;
 }
 
 /** Whether the copy is outdated, and on a node that was removed. Users are not shown such a record. */

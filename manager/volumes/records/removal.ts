@@ -17,9 +17,14 @@ import {
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
+import { described, unlisted } from "./listing.ts";
 import { neededBy } from "./needs.ts";
 
 export type ListedVolume = NodeVolume & { readonly volume: VolumeName };
+
+export function hasName(listed: NodeVolume): listed is ListedVolume {
+  return listed.volume !== null;
+}
 
 /**
  * The volume's name without the suffix of a temporary volume that receives new data (`.skep-incoming`) or keeps earlier
@@ -79,6 +84,18 @@ export function protectorsOf(view: StoreView, listed: ListedVolume): readonly st
     slot === 0 ? serviceName : `${serviceName}.${slot}`,
   );
   return replicas.length > 0 ? replicas : servicesMounting(view, listed.volume);
+}
+
+/** The volume as clients get it: protected also if it is outdated, but may be the last copy of a service's data. */
+export function withProtection(view: StoreView, listed: ListedVolume): ListedVolume {
+  return { ...listed, isProtected: protectorsOf(view, listed).length > 0 };
+}
+
+/** The node's records, protected as in a listing. A node's removal compares their fingerprint with the listing's. */
+export function recordsOn(view: StoreView, nodeId: string): readonly NodeVolume[] {
+  return described(view, [...view.volumeCopy.by("node", nodeId)].map(unlisted))
+    .filter(hasName)
+    .map((one) => withProtection(view, one));
 }
 
 /** Whether pruning removes the copy. As in Docker, it keeps the volumes of plugins and those with driver options. */

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { openControl } from "../../../manager/control/control.ts";
 import { rolledBackService } from "../../../manager/control/service-update.ts";
-import { described, unlisted } from "../../../manager/volumes/records/listing.ts";
+import { Leases } from "../../../manager/node-work/leases.ts";
+import { recordedVolumes } from "../../../manager/volumes/inventory.ts";
+import type { DataModules } from "../../../manager/volumes/modules.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
+import { withRemovals } from "../../../manager/volumes/remove-volume.ts";
 import { dataFingerprint } from "../../../model/fingerprint.ts";
 import { superseded } from "../../../model/data/copy-state.ts";
 import { leftVolumesOf } from "../../../model/data/task-notes.ts";
@@ -82,12 +86,21 @@ describe("the rule for data, with default settings", () => {
     };
     const caller = { nodeId: "node1", role: "manager", clusterId: "c1", addr: "" } as const;
     const call = { signal: new AbortController().signal, caller };
-    return openControl({ store, clock, random, raft }).removeNode({ ref: HOME, force, seen }, call);
+    const control = openControl({
+      store,
+      clock,
+      random,
+      raft,
+      recordsOn: (id) => recordsOn(store.view, id),
+    });
+    return control.removeNode({ ref: HOME, force, seen }, call);
   };
   /** The fingerprint that a listing of the node's records has. */
   const fingerprint = () => {
-    const { view } = cluster.harness.store;
-    return dataFingerprint(described(view, [...view.volumeCopy.by("node", HOME)].map(unlisted)));
+    const { store } = cluster.harness;
+    const modules = { store, leases: new Leases(store) } as DataModules;
+    const volumes = recordedVolumes(modules, { name: "", node: HOME, troubled: false });
+    return dataFingerprint(withRemovals(modules, make("Inventory", { volumes })).volumes);
   };
   const constrain = (constraints: readonly string[]) =>
     cluster.harness.respec(cluster.service("db").id, (spec) => ({
@@ -116,6 +129,24 @@ describe("the rule for data, with default settings", () => {
     await cut();
     await pass();
     await removeNode(false, seen);
+    assert.equal(cluster.harness.store.view.node.get(HOME), undefined);
+  });
+
+  it("removes a node with an outdated copy that may be the last, if the caller has seen it as that", async () => {
+    await createAtHome("db", { mounts: [volume("data")] });
+    const name = "data.skep-replaced-20270101T000000Z";
+    const id = copyId(HOME, { runtime: "docker", name });
+    await cluster.harness.store.update((tx) => {
+      const [copy] = tx.view.volumeCopy.by("node", HOME);
+      const filled = { ...copy!, isPresent: true, isEmpty: false };
+      tx.update("volumeCopy", filled);
+      tx.create("volumeCopy", { ...superseded(filled), id, name, meta: null });
+    });
+    const before = fingerprint();
+    await cut();
+    await pass();
+    await assert.rejects(removeNode(false, before), errorWith({ reason: "changed-meanwhile" }));
+    await removeNode(false, fingerprint());
     assert.equal(cluster.harness.store.view.node.get(HOME), undefined);
   });
 
