@@ -15,7 +15,10 @@ import type { VolumeLookup } from "./volume-copies.ts";
 import { nodeScopeOf, volumeAt } from "./volume-mounts.ts";
 import { taskMounts } from "../workload.ts";
 
-/** Nodes report on at most this many paths, those of the oldest services. Further ones do not affect placement. */
+/**
+ * Nodes report on at most this many paths, those of the oldest services. Further ones do not affect placement, except
+ * that a database gets only one server on such a path ({@link unreportedSources}).
+ */
 const BIND_SOURCES_MAX = 1_000;
 
 /** The path that nodes report on for a bind source. For a template, that is the directory before its first `{{`. */
