@@ -4,6 +4,7 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { openControl } from "../../../manager/control/control.ts";
 import { Leader, type LeaderModules, type LeaderOptions } from "../../../manager/leader.ts";
 import type { Store } from "../../../manager/store/store.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
 import type { Caller } from "../../../proto/call.ts";
 import type { ControlApi } from "../../../proto/generated.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
@@ -23,6 +24,7 @@ export function openManagerParts(options: LeaderOptions, modules: PartsModules):
   const control = openControl({
     ...modules,
     evict: (nodeIds, call) => leader.serving?.dispatcher.evict(nodeIds, call),
+    recordsOn: (nodeId) => recordsOn(modules.store.view, nodeId),
   });
   const leader: Leader = new Leader(options, {
     ...modules,
