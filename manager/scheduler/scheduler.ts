@@ -1,10 +1,11 @@
+import { isDeepStrictEqual } from "node:util";
 import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
 import { labelOf } from "../../model/owner.ts";
 import { waitsForDependency } from "../../model/replacement-phase.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
 import { swarmEncryption } from "../../model/overlay.ts";
 import { stateOf } from "../../model/task-state.ts";
-import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
+import { ChangeKind, TaskState, type Node, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
@@ -12,6 +13,7 @@ import { awaitedOn, factsOf } from "./cluster-facts.ts";
 import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
 import type { PlacementQueue } from "./external/placement-queue.ts";
 import type { PlaceOptions } from "./group-pass.ts";
+import { isDatabaseServer } from "./node-info.ts";
 import { TimeSlicer } from "./time-slicer.ts";
 import { Placer } from "./placer.ts";
 import { defaultStrategyOf } from "./strategies/index.ts";
@@ -59,7 +61,7 @@ class Scheduler implements Controller {
         this.#placer.nodes.removeNode(object.id);
         // Replicas that were bound to the node by their volumes may now go anywhere.
         this.#placer.nodes.openAll();
-      } else this.#placer.nodes.putNode(object, this.#tasksOf(object.id));
+      } else this.#markNode(object, old);
     } else if (kind === "task") {
       if (change === ChangeKind.REMOVE) this.#placer.remove(object);
       else this.#markTask(object, old);
@@ -166,6 +168,14 @@ class Scheduler implements Controller {
   #openIfAwaited(before: Task | undefined): void {
     const nodeId = before?.spec?.placement?.maxReplicas ? awaitedOn(before) : "";
     if (nodeId !== "") this.#placer.nodes.open(nodeId);
+  }
+
+  #markNode(node: Node, old: Node | undefined): void {
+    this.#placer.nodes.putNode(node, this.#tasksOf(node.id));
+    // What a database server's node reports on its directory decides whether other nodes may run another.
+    const hasReported = !isDeepStrictEqual(node.description?.binds, old?.description?.binds);
+    if (hasReported && Iterator.from(this.#tasksOf(node.id)).some(isDatabaseServer))
+      this.#placer.nodes.openAll();
   }
 
   #markTask(task: Task, old: Task | undefined): void {

@@ -3,7 +3,7 @@
  * (`contract/second-server.ts`) cannot know whether replicas will meet on a node, or that a node's volume is a share.
  */
 import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
-import { unreportedSources } from "../../../model/data/bind-sources.ts";
+import { reportedPathsOf, unreportedSources } from "../../../model/data/bind-sources.ts";
 import { oneServerFiles } from "../../../model/data/database-servers.ts";
 import { isOff } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
@@ -11,37 +11,69 @@ import type { VolumeUser } from "../cluster-facts.ts";
 import { isDatabaseServer, localKey, sharedKey, type NodeInfo } from "../node-info.ts";
 import { nodes, type Filter } from "./filter.ts";
 
+/** The task's database files, unless its service lets several servers use them. */
+function filesOf(task: Task, { facts }: NodeInfo): ReturnType<typeof oneServerFiles> {
+  // The task of a forecast has the labels of a spec that is not stored yet.
+  if (oneServerFiles(task, { annotations: task.serviceAnnotations }).length === 0) return [];
+  return oneServerFiles(task, facts.serviceSpec(task.serviceId));
+}
+
+/** The servers of other slots that are registered under `key`. The stop rule orders the tasks of one slot. */
+function rivalsAt(task: Task, { id, use }: NodeInfo, key: string): IteratorObject<VolumeUser> {
+  return use
+    .of(key)
+    .values()
+    .filter(({ slot, nodeId }) => (slot || nodeId) !== (task.slot || id));
+}
+
+/**
+ * Whether another server may run on these files, with `isShareOn` true for its node or for this one. One node is enough: a
+ * file server has on its own disk what the others mount.
+ */
+function meetsOnShare(
+  task: Task,
+  info: NodeInfo,
+  { key, source }: ReturnType<typeof oneServerFiles>[number],
+  isShareOn: (nodeId: string) => boolean,
+): boolean {
+  if (source.includes(".Node.")) return false;
+  return rivalsAt(task, info, sharedKey(task, key)).some(
+    ({ nodeId }) => !isOff(info.facts.node(nodeId)) && (isShareOn(info.id) || isShareOn(nodeId)),
+  );
+}
+
 /**
  * The source on which the task would be a second server if it ran on that node; undefined if there is none.
  * @param shares the task's `ClusterFacts.possibleShares`. Servers on other nodes are looked at only for these.
  */
-function takenSource(
-  task: Task,
-  { id, facts, use }: NodeInfo,
-  shares: readonly string[],
-): string | undefined {
-  // The task of a forecast has the labels of a spec that is not stored yet.
-  if (oneServerFiles(task, { annotations: task.serviceAnnotations }).length === 0) return undefined;
-  // The stop rule orders the tasks of one slot.
-  const rivalsAt = (key: string): IteratorObject<VolumeUser> =>
-    use
-      .of(key)
-      .values()
-      .filter(({ slot, nodeId }) => (slot || nodeId) !== (task.slot || id));
-  const spec = facts.serviceSpec(task.serviceId) ?? null;
-  const node = facts.node(id);
-  // A directory counts as a share until the node has reported on it.
-  const unreported = node ? unreportedSources(task, spec, node) : [];
-  return oneServerFiles(task, spec).find(({ key, source }) => {
-    if (rivalsAt(localKey(task, key, id)).some(() => true)) return true;
-    const isUnreported = unreported.includes(source);
-    if (!(isUnreported || shares.includes(source)) || source.includes(".Node.")) return false;
+function takenSource(task: Task, info: NodeInfo, shares: readonly string[]): string | undefined {
+  return filesOf(task, info).find((files) => {
+    const { key, source } = files;
+    if (rivalsAt(task, info, localKey(task, key, info.id)).some(() => true)) return true;
     const isShareOn = (nodeId: string): boolean =>
-      isUnreported || facts.sharesOn(task, nodeId).includes(source);
-    // One node's report is enough: a file server has on its own disk what the others mount.
-    return rivalsAt(sharedKey(task, key)).some(
-      ({ nodeId }) => !isOff(facts.node(nodeId)) && (isShareOn(id) || isShareOn(nodeId)),
-    );
+      info.facts.sharesOn(task, nodeId).includes(source);
+    return shares.includes(source) && meetsOnShare(task, info, files, isShareOn);
+  })?.source;
+}
+
+/** For each source of the task, the ids of the nodes that have not yet said whether it is a share. */
+type LateNodes = ReadonlyMap<string, ReadonlySet<string>>;
+
+function lateNodesOf(task: Task, { facts }: NodeInfo): LateNodes {
+  const spec = facts.serviceSpec(task.serviceId) ?? null;
+  const late = new Map<string, Set<string>>();
+  if (reportedPathsOf({ spec }).length === 0) return late;
+  for (const node of facts.nodes())
+    for (const source of unreportedSources(task, spec, node))
+      late.getOrInsertComputed(source, () => new Set()).add(node.id);
+  return late;
+}
+
+/** Like {@link takenSource}, if each directory that a node has not reported on turns out to be a share. */
+function unclearSource(task: Task, info: NodeInfo, late: LateNodes): string | undefined {
+  return filesOf(task, info).find((files) => {
+    const ids = late.get(files.source);
+    return ids !== undefined && meetsOnShare(task, info, files, (nodeId) => ids.has(nodeId));
   })?.source;
 }
 
@@ -69,4 +101,30 @@ export const databaseServerFilter: Filter = {
     ];
   },
   explain: (count) => `another replica's database server uses the same files on ${nodes(count)}`,
+};
+
+/** Holds a further server back until its node, and those of the other servers, have said whether its directory is a share. */
+export const unreportedDirectoryFilter: Filter = {
+  name: "unreported-directory",
+  about: "node",
+  prepare(task) {
+    if (!isDatabaseServer(task)) return undefined;
+    let late: LateNodes | undefined;
+    return (info) => unclearSource(task, info, (late ??= lateNodesOf(task, info))) === undefined;
+  },
+  shortages(task, info) {
+    const source = unclearSource(task, info, lateNodesOf(task, info));
+    if (source === undefined) return [];
+    return [
+      {
+        what: "database files",
+        needed: `the nodes' reports on whether ${source} is a share`,
+        available: "a report is missing",
+        change: "wait for the report, and check that the nodes are ready (swarm node ls)",
+        cost: 2,
+      },
+    ];
+  },
+  explain: (count) =>
+    `not yet reported whether another replica's database server has the same directory on ${nodes(count)}`,
 };

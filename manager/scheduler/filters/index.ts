@@ -1,7 +1,7 @@
 import { bindSourceFilter, linkedServiceFilter } from "./bind-sources.ts";
 import { conditionFilters } from "./conditions.ts";
 import { constraintFilter } from "./constraints.ts";
-import { databaseServerFilter } from "./database-servers.ts";
+import { databaseServerFilter, unreportedDirectoryFilter } from "./database-servers.ts";
 import { deviceFilter } from "./devices.ts";
 import { fileNameFilter } from "./file-names.ts";
 import type { Filter } from "./filter.ts";
@@ -43,6 +43,7 @@ export const FILTERS: readonly Filter[] = [
   stickyVolumeFilter,
   sharedDataFilter,
   databaseServerFilter,
+  unreportedDirectoryFilter,
   forbiddenCopyFilter,
   outdatedCopyFilter,
   lockedCopyFilter,

@@ -8,6 +8,8 @@ import { askedPaths } from "../../../model/data/bind-sources.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  BindSourceState,
+  NodeAvailability,
   TaskState,
   UpdateConfigFailureAction,
   UpdateStatusState,
@@ -244,7 +246,32 @@ describe("replicas of a database with one name for their files", () => {
       await cluster.harness.add(aService("db", { spec }));
       await cluster.pass(60);
       assert.equal(cluster.running("db").length, 1);
+      assert.match(cluster.waiting("db")?.status?.err ?? "", /not yet reported/);
       await cluster.report("/mnt/db", state, state, state);
+      await cluster.pass(10);
+      assert.equal(cluster.running("db").length, count);
+    });
+
+  for (const [state, count] of [
+    ["network", 1],
+    ["filled", 2],
+  ] as const)
+    it(`start none on a possible file server while the first server's node is late, and run ${count} once its directory is ${state}`, async () => {
+      cluster = await RuleCluster.open(2, "wait");
+      await cluster.report("/other", "empty", "empty");
+      await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
+      const spec = { ...replicas(bind("/mnt/db")), mode: "global", global: {} } as const;
+      await cluster.harness.add(aService("db", { spec }));
+      await cluster.pass(60);
+      await cluster.report("/mnt/db", "filled");
+      await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
+      await cluster.pass(60);
+      assert.deepEqual(cluster.nodes("db"), ["node2"]);
+      await cluster.harness.changeNode("node2", (node) => {
+        const isNetwork = state === "network";
+        const sources = [{ path: "/mnt/db", state: BindSourceState.FILLED, isNetwork }];
+        return { ...node, description: { ...node.description!, binds: { sources } } };
+      });
       await cluster.pass(10);
       assert.equal(cluster.running("db").length, count);
     });
