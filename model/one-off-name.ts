@@ -6,3 +6,9 @@ export function oneOffName(original: string, purpose: "run" | "drill", id: strin
   const suffix = `-${purpose}-${id.slice(0, SUFFIX_CHARS)}`;
   return original.slice(0, NAME_CHARS_MAX - suffix.length) + suffix;
 }
+
+/** The `original` in a run's {@link oneOffName}, cut off if it was too long; empty if the name is not that of a run. */
+export function originalOfRun(name: string, id: string): string {
+  const suffix = oneOffName("", "run", id);
+  return name.endsWith(suffix) ? name.slice(0, -suffix.length) : "";
+}

@@ -6822,6 +6822,24 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "ReplicaDirectory",
          "id": 6
+        },
+        "lastUse": {
+         "type": "DirectoryUse",
+         "id": 1850
+        }
+       }
+      },
+      "DirectoryUse": {
+       "fields": {
+        "targets": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "imageVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
         }
        }
       },

@@ -3262,7 +3262,7 @@ export interface KeptImage {
 
 /** What is known about a directory that tasks have written to through a bind mount. It outlives tasks and services. */
 export interface Directory {
-  /** The path on the nodes. */
+  /** The path on the nodes, or `OWNER:PATH` for a record that has only `last_use`. */
   readonly id: string;
   readonly meta: Meta | null;
   /** Whether it was on a network file system. An empty directory in its place is then a mount point whose mount is missing. */
@@ -3273,6 +3273,15 @@ export interface Directory {
   readonly shareNodeIds: readonly string[];
   /** Where each replica has its own, for the services in Compose mode whose replicas have it on several nodes. */
   readonly replicas: readonly ReplicaDirectory[];
+  /** How one service has last mounted it, on any node. This has a record of its own, because a record under the path alone says that data exists, and keeps nodes from creating the directory. */
+  readonly lastUse: DirectoryUse | null;
+}
+
+export interface DirectoryUse {
+  /** Where the service's containers had the directory, written as in `Task.written_mount_targets`. */
+  readonly targets: readonly string[];
+  /** The service's image volumes, without the `OWNER.SLOT` that begins their names. Any files that those cover were hidden already. */
+  readonly imageVolumes: readonly string[];
 }
 
 export interface ReplicaDirectory {
@@ -6830,6 +6839,7 @@ export interface Messages {
   VolumeClaim: VolumeClaim;
   KeptImage: KeptImage;
   Directory: Directory;
+  DirectoryUse: DirectoryUse;
   ReplicaDirectory: ReplicaDirectory;
   VolumeCopy: VolumeCopy;
   MountGuard: MountGuard;

@@ -1,4 +1,7 @@
 import { askedPath, reportOn, storageAt } from "../../model/data/bind-sources.ts";
+import { keepsImageVolumes } from "../../model/capability.ts";
+import { directoryUsesOf } from "../../model/data/directory-use.ts";
+import { imageVolumesOf } from "../../model/data/image-volumes.ts";
 import { hasOneNode, hasOneTask } from "../../model/data/linked-services.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { leftDirectoriesOf } from "../../model/data/task-notes.ts";
@@ -9,9 +12,14 @@ import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
-import { TaskState, type Service, type Task } from "../../proto/generated.ts";
+import { TaskState, type DirectoryUse, type Service, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
-import { recordDirectory, recordReplicas, recordSeparate } from "../store/directory-record.ts";
+import {
+  recordDirectory,
+  recordReplicas,
+  recordSeparate,
+  recordUse,
+} from "../store/directory-record.ts";
 import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -23,6 +31,18 @@ function writesToDirectory(task: Task): boolean {
   const hasRun =
     isRunning(task) || (stateOf(task) === TaskState.COMPLETE && !task.hasOutdatedDirectories);
   return hasRun && isWanted(task) && storageOf(task.spec).writtenPaths.length > 0;
+}
+
+/** Whether the records already include what the task's new state says. A sidecar's image volumes are reported after the start. */
+function isRecorded(old: Task | undefined, task: Task): boolean {
+  if (!old || !writesToDirectory(old)) return false;
+  return imageVolumesOf(old).join() === imageVolumesOf(task).join();
+}
+
+/** A node of release 0.6.0 reports no image volumes, so after its upgrade all of them would look new. */
+function usesOf(view: StoreView, task: Task): readonly [string, DirectoryUse][] {
+  const description = view.node.get(task.nodeId)?.description;
+  return description && keepsImageVolumes(description) ? directoryUsesOf(task) : [];
 }
 
 /**
@@ -118,8 +138,7 @@ class DirectoryRecords implements Controller {
   }
 
   mark(event: StoreEvent): void {
-    if (event.kind === "task" && !(event.old && writesToDirectory(event.old)))
-      this.#add([event.object]);
+    if (event.kind === "task" && !isRecorded(event.old, event.object)) this.#add([event.object]);
     // A node may report on a path after its task has started, as in an upgrade.
     else if (event.kind === "node" && event.object.description?.binds?.sources.length)
       this.#add(this.#modules.store.view.task.by("node", event.object.id));
@@ -136,8 +155,9 @@ class DirectoryRecords implements Controller {
   #plan(tx: Transaction): void {
     const spread = new Map<Service, boolean>();
     const separate = new Map<string, Set<string>>();
+    const uses = new Map<string, DirectoryUse>();
     for (const [id] of this.#dirty) {
-      if (tx.size + separate.size >= TRANSACTION_CHANGES_MAX) break;
+      if (tx.size + separate.size + uses.size >= TRANSACTION_CHANGES_MAX) break;
       const task = tx.view.task.get(id);
       const service = tx.view.service.get(task?.serviceId ?? "");
       if (service && !spread.has(service)) spread.set(service, recordDivision(tx, service));
@@ -146,10 +166,12 @@ class DirectoryRecords implements Controller {
         if (task.slot !== 0) record(tx, task, Boolean(service && spread.get(service)));
         for (const path of service ? separateOf(tx.view, task, service) : [])
           separate.getOrInsertComputed(task.nodeId, () => new Set()).add(path);
+        for (const [key, use] of usesOf(tx.view, task)) uses.set(key, use);
       }
       this.#dirty.take(id);
     }
     for (const [nodeId, paths] of separate) recordSeparate(tx, nodeId, paths);
+    for (const [key, use] of uses) recordUse(tx, key, use);
   }
 }
 

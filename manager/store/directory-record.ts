@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOn } from "../../model/data/bind-sources.ts";
+import { pathInRecord } from "../../model/data/directory-use.ts";
 import { make } from "../../proto/codec.ts";
-import type { Directory, ReplicaDirectory } from "../../proto/generated.ts";
+import type { Directory, DirectoryUse, ReplicaDirectory } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -65,6 +66,12 @@ export function recordSeparate(tx: Transaction, nodeId: string, paths: Iterable<
     tx.update("node", { ...node, separateDirectories: all });
 }
 
+/** Records how a service has last mounted a directory. `id` is from `directoryUsesOf`. */
+export function recordUse(tx: Transaction, id: string, lastUse: DirectoryUse): void {
+  const old = tx.view.directory.get(id)?.lastUse;
+  if (!isDeepStrictEqual({ ...old }, lastUse)) put(tx, id, { lastUse });
+}
+
 function put(tx: Transaction, id: string, fields: Partial<Directory>): void {
   const { directory, service } = tx.view;
   const old = directory.get(id);
@@ -75,7 +82,7 @@ function put(tx: Transaction, id: string, fields: Partial<Directory>): void {
   }
   if (directory.size >= DIRECTORIES_MAX) {
     const [oldest] = [...directory.all()]
-      .filter(({ id }) => service.by("bindSource", id).size === 0)
+      .filter(({ id }) => service.by("bindSource", pathInRecord(id)).size === 0)
       .sort((a, b) => (a.meta?.updatedAtMs ?? 0) - (b.meta?.updatedAtMs ?? 0));
     if (!oldest) return;
     tx.remove("directory", oldest);

@@ -22,6 +22,8 @@ export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 const LEADERS_OWN: ReadonlySet<string> = new Set([
   "AccessToken.creator",
   "TokenCreator",
+  "Directory.lastUse",
+  "DirectoryUse",
   "StackRelease",
   "Service.formerSites",
   "Stack.formerSites",

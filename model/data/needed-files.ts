@@ -2,9 +2,10 @@
  * Tells a node which of a replica's files its next task must still see. A new image may declare other volumes, and so
  * hide or drop them. The leader decides, because only it knows which files a user has given up on purpose.
  */
-import { cleanPath } from "../../contract/bind-mount.ts";
 import { replicaInName } from "../../contract/image-volume.ts";
-import { containersOf, extrasOf, imagesOf } from "../containers.ts";
+import { imagesOf } from "../containers.ts";
+import { mountsOf, writtenTargetOf, type ContainerMount } from "./container-mounts.ts";
+import { earlierDirectoryUse } from "./directory-use.ts";
 import { lastStarted } from "./image-data.ts";
 import {
   imageOwnerOf,
@@ -16,7 +17,7 @@ import { replicaKey, replicaOfTask, type Replica } from "./volume-copies.ts";
 import { nodeScopeOf, volumeAt, volumesOf } from "./volume-mounts.ts";
 import { hasWaitPolicy, type DataContext } from "./volume-policy.ts";
 import { hasStarted } from "./volume-use.ts";
-import { oneOffName } from "../one-off-name.ts";
+import { oneOffName, originalOfRun } from "../one-off-name.ts";
 import { nameOf } from "../owner.ts";
 import { hasEnded } from "../task-state.ts";
 import {
@@ -38,21 +39,6 @@ const NOTHING: Needs = {
 
 function haveSameImages(a: Task, b: Task): boolean {
   return imagesOf(a.spec).join() === imagesOf(b.spec).join();
-}
-
-/** A mount with the name of its container, which is empty for the main one. */
-type ContainerMount = Mount & { readonly container: string };
-
-function mountsOf({ spec }: Task): readonly ContainerMount[] {
-  const [main] = containersOf(spec);
-  return [{ name: "", container: main }, ...extrasOf(spec)].flatMap(
-    ({ name, container }) => container?.mounts.map((one) => ({ ...one, container: name })) ?? [],
-  );
-}
-
-/** The mount's entry in `Task.writtenMountTargets`. */
-function writtenTargetOf({ container, target }: ContainerMount): string {
-  return container + cleanPath(`/${target}`);
 }
 
 /** The records of the named volumes that the replica has claimed on the task's node. */
@@ -102,7 +88,23 @@ function commonTargets(task: Task, last: Task): readonly string[] {
     .map(writtenTargetOf);
 }
 
-/** The task of `swarm compose run` has anonymous volumes, but must see in its service's named ones what a replica sees there. */
+/** Adds the bind mounts that the replica's service has written to, which no task shows after `down` or at 0 replicas. */
+function withDirectories(needs: Needs, task: Task, imageReplica: string, context: Context): Needs {
+  const { targets, imageVolumes } = earlierDirectoryUse(task, imageReplica, context.volumes);
+  return {
+    ...needs,
+    neededImageVolumes: [...new Set([...needs.neededImageVolumes, ...imageVolumes])],
+    writtenMountTargets: [...needs.writtenMountTargets, ...targets],
+  };
+}
+
+/** The owner of the image volumes of the service with that name, which may have been removed. */
+function ownerNamed(name: string, { volumes }: Context): string {
+  const service = volumes.service(name);
+  return service ? imageOwnerOf(service) : name;
+}
+
+/** The task of `swarm compose run` has anonymous volumes, but must see in its service's mounts what a replica sees there. */
 function neededByRun(task: Task, context: Context): Needs {
   const { service, volumes } = context;
   const node = volumes.node(task.nodeId);
@@ -110,17 +112,17 @@ function neededByRun(task: Task, context: Context): Needs {
     .flatMap(volumes.copies)
     .flatMap(({ nodeId, claims }) => (nodeId === task.nodeId ? claims : []))
     .find((claim) => oneOffName(claim.service, "run", service.id) === nameOf(service));
-  if (!replica) return NOTHING;
-  const original = volumes.service(replica.service);
-  const owner = original ? imageOwnerOf(original) : replica.service;
-  const imageReplica = `${owner}.${replica.slot}`;
+  const owner = ownerNamed(replica?.service ?? originalOfRun(nameOf(service), service.id), context);
+  const imageReplica = `${owner}.${replica?.slot ?? 1}`;
+  if (!replica) return withDirectories(NOTHING, task, imageReplica, context);
   const recorded = [...volumes.imageCopies(imageReplica)].map(({ name }) => name);
   const beside = imageVolumesBeside(claimedCopies(task, replica, context), imageReplica);
-  return {
+  const needs = {
     ...NOTHING,
-    neededImageVolumes: [...new Set([...recorded, ...beside])],
+    neededImageVolumes: [...recorded, ...beside],
     writtenMountTargets: claimedTargets(task, replica, context),
   };
+  return withDirectories(needs, task, imageReplica, context);
 }
 
 /**
@@ -146,14 +148,15 @@ export function neededFiles(task: Task, tasks: readonly Task[], context: Context
   if (!last) {
     const copies = claimedCopies(task, replicaOfTask(task), context);
     const beside = imageVolumesBeside(copies, imageReplicaOf(task));
-    return {
-      neededImageVolumes: [...new Set([...recorded, ...beside])],
+    const needs = {
+      neededImageVolumes: [...recorded, ...beside],
       writtenMountTargets: claimedTargets(task, replicaOfTask(task), context),
       // The node may have started a predecessor while it was cut off, whose volumes are not recorded yet.
       needsAllImageVolumes: tasks.some(
         (one) => one.id !== task.id && one.nodeId === task.nodeId && !hasEnded(one),
       ),
     };
+    return withDirectories(needs, task, imageReplicaOf(task), context);
   }
   const state = service.updateStatus?.state;
   const isRollback =

@@ -129,7 +129,6 @@ networks: { bridge: { external: true } }
         assert.fail(out + err);
       await swarm(keep!);
       assert.equal(await rowsOf(name), "row");
-      if (type === "bind") return;
       await swarm(`service rm ${name}`);
       await swarm(create(17).replace("create", "create -d"));
       await until("its task is rejected", async () => {
@@ -139,19 +138,21 @@ networks: { bridge: { external: true } }
       await swarm(`service rm ${name}`);
     });
 
-  it("accepts a volume that has covered files of a mount from the start", async () => {
-    await swarm(
-      "service create --name filler --no-resolve-image --stop-grace-period 0s --mount source=code,target=/db db:18 sh -c 'mkdir /db/data; echo row >/db/data/rows; sleep 900'",
-    );
-    await swarm(
-      "service create --name covers --no-resolve-image --stop-grace-period 0s --update-monitor 1ms --mount source=code,target=/db db:17 sleep 900",
-    );
-    await engine().docker.getImage("db:17").tag({ repo: "db", tag: "17.1" });
-    await swarm("service update --no-resolve-image --image db:17.1 covers");
-    for (const count of [0, 1]) await swarm(`service scale covers=${count}`);
-    assert.equal(await rowsOf("covers"), "");
-    await swarm("service rm covers filler");
-  });
+  for (const type of ["volume", "bind"])
+    it(`accepts a volume that has covered files of a ${type} mount from the start`, async () => {
+      const source = type === "bind" ? fs.mkdtempSync(join(engine().dir, "bind-")) : "code";
+      const [filler, covers] = [`filler-${type}`, `covers-${type}`];
+      const flags = `--no-resolve-image --stop-grace-period 0s --update-monitor 1ms --mount type=${type},source=${source},target=/db`;
+      await swarm(
+        `service create --name ${filler} ${flags} db:18 sh -c 'mkdir /db/data; echo row >/db/data/rows; sleep 900'`,
+      );
+      await swarm(`service create --name ${covers} ${flags} db:17 sleep 900`);
+      await engine().docker.getImage("db:17").tag({ repo: "db", tag: "17.1" });
+      await swarm(`service update --no-resolve-image --image db:17.1 ${covers}`);
+      for (const count of [0, 2, 1]) await swarm(`service scale ${covers}=${count}`);
+      assert.equal(await rowsOf(covers), "");
+      await swarm(`service rm ${covers} ${filler}`);
+    });
 
   it("accepts a first task after a run has filled its volume", async () => {
     const file = join(engine().dir, "shop/ran.yaml");
@@ -172,29 +173,31 @@ volumes: { code: {} }
     await swarm("stack rm ran");
   });
 
-  it("refuses a run whose image would hide the replica's files, until the file has the mount that its error names", async () => {
-    const file = join(engine().dir, "shop/hides.yaml");
-    const compose = (tag: number, line: string, mount = ""): string => {
-      fs.writeFileSync(
-        file,
-        `name: hides
+  for (const type of ["volume", "bind"])
+    it(`refuses a run whose image would hide the replica's files in a ${type} mount, until the file has the mount that its error names`, async () => {
+      const source = type === "bind" ? fs.mkdtempSync(join(engine().dir, "bind-")) : "rows";
+      const file = join(engine().dir, "shop/hides.yaml");
+      const compose = (tag: number, line: string, mount = ""): string => {
+        fs.writeFileSync(
+          file,
+          `name: hides-${type}
 services:
-  db: { image: "db:${tag}", command: sleep 900, stop_grace_period: 0s, networks: [bridge], volumes: ["rows:/db", ${mount}] }
+  db: { image: "db:${tag}", command: sleep 900, stop_grace_period: 0s, networks: [bridge], volumes: ["${source}:/db", ${mount}] }
 networks: { bridge: { external: true } }
 volumes: { rows: {} }
 `,
-      );
-      return `compose -f ${file} ${line}`;
-    };
-    await swarm(compose(18, "up -d --resolve-image never"));
-    await swarm("service exec hides_db sh -c 'mkdir /db/data; echo row >/db/data/rows'");
-    const read = "run --rm -T db sh -c 'cat /db/data/rows'";
-    const { code, err } = await attempt(compose(17, read));
-    assert.notEqual(code, 0);
-    const [entry = ""] = /\{ type: volume.*? \} \}/.exec(err) ?? assert.fail(err);
-    assert.equal(await swarm(compose(17, read, entry.replace("SOURCE", "rows"))), "row");
-    await swarm("stack rm hides");
-  });
+        );
+        return `compose -f ${file} ${line}`;
+      };
+      await swarm(compose(18, "up -d --resolve-image never"));
+      await swarm(`service exec hides-${type}_db sh -c 'mkdir /db/data; echo row >/db/data/rows'`);
+      const read = "run --rm -T db sh -c 'cat /db/data/rows'";
+      const { code, err } = await attempt(compose(17, read));
+      assert.notEqual(code, 0);
+      const [entry = ""] = /\{ type: volume.*? \} \}|\S+:\/db\/data/.exec(err) ?? assert.fail(err);
+      assert.equal(await swarm(compose(17, read, entry.replace("SOURCE", "rows"))), "row");
+      await swarm(`stack rm hides-${type}`);
+    });
 
   it("fails in a project, also after it was taken down", async () => {
     await swarm(up(17));

@@ -24,6 +24,8 @@ import { pruneClassOf } from "../../../manager/volumes/records/removal.ts";
 import { ruleContextOf } from "../../../manager/store/rule-context.ts";
 import { imageVolumeUseOf } from "../../../model/data/image-volume-policy.ts";
 import { hasImageVolumes, imageReplicaOf } from "../../../model/data/image-volumes.ts";
+import { volumeLookupOf } from "../../../manager/store/volume-lookup.ts";
+import { neededFiles } from "../../../model/data/needed-files.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   BindSourceState,
@@ -697,6 +699,51 @@ describe("a volume that only the image declares", () => {
     });
     await scale(1);
     assert.deepEqual([...told], ["/app"]);
+  });
+
+  describe("inside a bind mount", () => {
+    function withDirectory(name: string, image: string, replicas = 1): Service {
+      const mounts = [make("Mount", { type: MountType.BIND, source: "/srv/app/", target: "/app" })];
+      const service = serviceOf(name, {}, replicas);
+      return { ...service, spec: withContainer(service, { image, mounts }) };
+    }
+
+    /** What the first task of that slot of the service would be told. */
+    function needsOf(service: Service, slot = 1): readonly (readonly string[])[] {
+      const { spec } = service;
+      const task = make("Task", { slot, spec: spec?.task, serviceAnnotations: spec?.annotations });
+      const volumes = volumeLookupOf(cluster.harness.store.view);
+      const needs = neededFiles(task, [], { service, volumes, cluster: undefined });
+      return [needs.writtenMountTargets, needs.neededImageVolumes];
+    }
+
+    for (const replicas of [1, 4])
+      it(`is checked after a service with ${replicas} replicas has run there, but not for another service`, async () => {
+        const next = withDirectory("shop_db", "db:2");
+        assert.deepEqual(needsOf(next), [[], []]);
+        await cluster.harness.add(withDirectory("shop_db", "plain", replicas));
+        await pass();
+        await scale(0);
+        assert.deepEqual(needsOf(next), [["/app"], []]);
+        assert.deepEqual(needsOf(withDirectory("shop_other", "db:2")), [[], []]);
+      });
+
+    it("is not new to an added replica", async () => {
+      const service = withDirectory("shop_db", "db:1");
+      await start(service);
+      assert.deepEqual(needsOf(service, 2), [["/app"], [imageVolumeName("shop_db.2", "data")]]);
+    });
+
+    it("is not checked after a run on release 0.6.0, which reports no image volumes", async () => {
+      for (const id of ["node1", "node2"])
+        await cluster.harness.changeNode(id, (node) => ({
+          ...node,
+          description: make("NodeDescription", { ...node.description, capabilityVersion: 0 }),
+        }));
+      await start(withDirectory("shop_db", "plain"));
+      assert.equal(cluster.harness.running("shop_db").length, 1);
+      assert.deepEqual(needsOf(withDirectory("shop_db", "db:2")), [[], []]);
+    });
   });
 
   describe("inside a named volume", () => {
