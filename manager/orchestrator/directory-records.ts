@@ -1,18 +1,26 @@
+import { isDeepStrictEqual } from "node:util";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { askedPath, reportOn, storageAt } from "../../model/data/bind-sources.ts";
 import { keepsImageVolumes } from "../../model/capability.ts";
 import { directoryUsesOf } from "../../model/data/directory-use.ts";
-import { imageVolumesOf } from "../../model/data/image-volumes.ts";
+import { imageVolumeUseOf } from "../../model/data/image-volume-policy.ts";
 import { hasOneNode, hasOneTask } from "../../model/data/linked-services.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { leftDirectoriesOf } from "../../model/data/task-notes.ts";
-import { nameOf } from "../../model/owner.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
 import { commonSourcesOf } from "../../model/data/shared-data.ts";
 import { lastWithDirectories } from "../../model/data/slot-directories.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
-import { TaskState, type DirectoryUse, type Service, type Task } from "../../proto/generated.ts";
+import {
+  ImageVolumeUse,
+  TaskState,
+  type DirectoryUse,
+  type Service,
+  type Task,
+} from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import {
   recordDirectory,
@@ -33,16 +41,26 @@ function writesToDirectory(task: Task): boolean {
   return hasRun && isWanted(task) && storageOf(task.spec).writtenPaths.length > 0;
 }
 
-/** Whether the records already include what the task's new state says. A sidecar's image volumes are reported after the start. */
+/** Whether the records already include what the task's new state says. A sidecar is reported after the task's start. */
 function isRecorded(old: Task | undefined, task: Task): boolean {
   if (!old || !writesToDirectory(old)) return false;
-  return imageVolumesOf(old).join() === imageVolumesOf(task).join();
+  return isDeepStrictEqual(directoryUsesOf(old), directoryUsesOf(task));
 }
 
-/** A node of release 0.6.0 reports no image volumes, so after its upgrade all of them would look new. */
-function usesOf(view: StoreView, task: Task): readonly [string, DirectoryUse][] {
+/** Why a task is looked at: its own status has changed, or its node or the leader has. */
+type Cause = "status" | "rescan";
+
+/**
+ * Whether the task's status shows all of its image volumes. Any that it omits would look new to the next task. Neither
+ * anonymous volumes are reported, nor those on release 0.6.0, where a completed task may have run before its node's upgrade.
+ */
+function showsImageVolumes(view: StoreView, task: Task, service: Service, cause: Cause): boolean {
   const description = view.node.get(task.nodeId)?.description;
-  return description && keepsImageVolumes(description) ? directoryUsesOf(task) : [];
+  if (!description || !keepsImageVolumes(description)) return false;
+  const [cluster] = view.cluster.all();
+  const stack = view.stack.get(labelOf(service.spec, STACK_LABEL));
+  const isKept = imageVolumeUseOf(service, cluster, stack) === ImageVolumeUse.KEPT;
+  return isKept && (cause === "status" || isRunning(task));
 }
 
 /**
@@ -112,7 +130,7 @@ function separateOf(view: StoreView, task: Task, service: Service): readonly str
 class DirectoryRecords implements Controller {
   readonly kinds = ["task", "node"] as const;
   readonly #modules: WithStore;
-  readonly #dirty: WorkQueue<true>;
+  readonly #dirty: WorkQueue<Cause>;
 
   constructor(modules: WithStore) {
     this.#modules = modules;
@@ -130,33 +148,34 @@ class DirectoryRecords implements Controller {
   init(view: StoreView): void {
     for (const { id, spec } of view.service.all())
       if (storageOf(spec?.task).writtenPaths.length > 0) {
-        this.#add(view.task.by("running", id));
+        this.#add(view.task.by("running", id), "rescan");
         // Stopped replicas may have written on several nodes too. Queuing any one task gets the whole service checked.
         const [any] = view.task.by("service", id);
-        if (any) this.#dirty.add(any.id, true);
+        if (any) this.#dirty.add(any.id, "rescan");
       }
   }
 
   mark(event: StoreEvent): void {
-    if (event.kind === "task" && !isRecorded(event.old, event.object)) this.#add([event.object]);
+    if (event.kind === "task" && !isRecorded(event.old, event.object))
+      this.#add([event.object], "status");
     // A node may report on a path after its task has started, as in an upgrade.
     else if (event.kind === "node" && event.object.description?.binds?.sources.length)
-      this.#add(this.#modules.store.view.task.by("node", event.object.id));
+      this.#add(this.#modules.store.view.task.by("node", event.object.id), "rescan");
   }
 
   act(signal: AbortSignal): Promise<number | undefined> {
     return this.#dirty.process(this.#modules, (tx) => this.#plan(tx), signal);
   }
 
-  #add(tasks: Iterable<Task>): void {
-    for (const task of tasks) if (writesToDirectory(task)) this.#dirty.add(task.id, true);
+  #add(tasks: Iterable<Task>, cause: Cause): void {
+    for (const task of tasks) if (writesToDirectory(task)) this.#dirty.add(task.id, cause);
   }
 
   #plan(tx: Transaction): void {
     const spread = new Map<Service, boolean>();
     const separate = new Map<string, Set<string>>();
     const uses = new Map<string, DirectoryUse>();
-    for (const [id] of this.#dirty) {
+    for (const [id, cause] of this.#dirty) {
       if (tx.size + separate.size + uses.size >= TRANSACTION_CHANGES_MAX) break;
       const task = tx.view.task.get(id);
       const service = tx.view.service.get(task?.serviceId ?? "");
@@ -166,7 +185,8 @@ class DirectoryRecords implements Controller {
         if (task.slot !== 0) record(tx, task, Boolean(service && spread.get(service)));
         for (const path of service ? separateOf(tx.view, task, service) : [])
           separate.getOrInsertComputed(task.nodeId, () => new Set()).add(path);
-        for (const [key, use] of usesOf(tx.view, task)) uses.set(key, use);
+        if (service && showsImageVolumes(tx.view, task, service, cause))
+          for (const [key, use] of directoryUsesOf(task)) uses.set(key, use);
       }
       this.#dirty.take(id);
     }

@@ -1,7 +1,7 @@
-import { isDeepStrictEqual } from "node:util";
 import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
 import { labelOf } from "../../model/owner.ts";
 import { waitsForDependency } from "../../model/replacement-phase.ts";
+import { hasOtherReports } from "../../model/data/bind-sources.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
 import { swarmEncryption } from "../../model/overlay.ts";
 import { stateOf } from "../../model/task-state.ts";
@@ -173,8 +173,7 @@ class Scheduler implements Controller {
   #markNode(node: Node, old: Node | undefined): void {
     this.#placer.nodes.putNode(node, this.#tasksOf(node.id));
     // What a database server's node reports on its directory decides whether other nodes may run another.
-    const hasReported = !isDeepStrictEqual(node.description?.binds, old?.description?.binds);
-    if (hasReported && Iterator.from(this.#tasksOf(node.id)).some(isDatabaseServer))
+    if (hasOtherReports(node, old) && Iterator.from(this.#tasksOf(node.id)).some(isDatabaseServer))
       this.#placer.nodes.openAll();
   }
 

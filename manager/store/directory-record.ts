@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOn } from "../../model/data/bind-sources.ts";
-import { pathInRecord } from "../../model/data/directory-use.ts";
+import { ownerInRecord } from "../../model/data/directory-use.ts";
 import { make } from "../../proto/codec.ts";
 import type { Directory, DirectoryUse, ReplicaDirectory } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Beyond this many records, a new one replaces the oldest that no service mounts. */
+/** Beyond this many records, a new one replaces the oldest that no service needs. Those that locate data go last. */
 const DIRECTORIES_MAX = 10_000;
 
 /** Further replicas are known only from their tasks. */
@@ -81,9 +81,17 @@ function put(tx: Transaction, id: string, fields: Partial<Directory>): void {
     return;
   }
   if (directory.size >= DIRECTORIES_MAX) {
+    const usersOf = (one: Directory): { readonly size: number } =>
+      ownerInRecord(one.id) === ""
+        ? service.by("bindSource", one.id)
+        : service.by("imageOwner", ownerInRecord(one.id));
     const [oldest] = [...directory.all()]
-      .filter(({ id }) => service.by("bindSource", pathInRecord(id)).size === 0)
-      .sort((a, b) => (a.meta?.updatedAtMs ?? 0) - (b.meta?.updatedAtMs ?? 0));
+      .filter((one) => usersOf(one).size === 0)
+      .sort(
+        (a, b) =>
+          Number(a.id.startsWith("/")) - Number(b.id.startsWith("/")) ||
+          (a.meta?.updatedAtMs ?? 0) - (b.meta?.updatedAtMs ?? 0),
+      );
     if (!oldest) return;
     tx.remove("directory", oldest);
   }

@@ -76,6 +76,8 @@ export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap
   // Tasks only contain copies of their services' specifications.
   for (const kind of KINDS.filter((one) => one !== "task"))
     for (const object of view[kind].all()) {
+      // The leader records a directory's use again when the task next starts.
+      if ("lastUse" in object && object.lastUse) continue;
       const specified = "spec" in object ? { spec: object.spec } : object;
       const kept = "overlayEncryption" in object && { overlayEncryption: object.overlayEncryption };
       withoutFields(

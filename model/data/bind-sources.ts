@@ -1,4 +1,5 @@
 /** The paths on nodes that tasks mount, and what the nodes have reported about them. */
+import { isDeepStrictEqual } from "node:util";
 import {
   BindSourceState,
   MountType,
@@ -85,6 +86,11 @@ export function reportOn(node: Node | undefined, path: string): BindSource | und
   const byPath = reports.get(binds) ?? new Map(binds.sources.map((one) => [one.path, one]));
   reports.set(binds, byPath);
   return byPath.get(path);
+}
+
+/** Whether the node's reports on paths differ from those in its `old` state. */
+export function hasOtherReports(node: Node, old: Node | undefined): boolean {
+  return !isDeepStrictEqual(node.description?.binds, old?.description?.binds);
 }
 
 /** Whether the node's report on one of the paths is still outstanding. A node without `description.binds` never reports. */

@@ -109,12 +109,18 @@ export function mayMountImageVolume(task: Task, name: string): boolean {
   if (isFileVolume(name)) return fileVolumesOf(task).includes(name);
   const replica = replicaInName(name);
   if (replica === "" || replica !== imageReplicaOf(task)) return false;
-  const { container } = task.status ?? {};
   // A sidecar is created after its task has started.
-  const isCreated = ({ name: sidecar }: { readonly name: string }): boolean =>
-    container?.extras.some((one) => one.name === sidecar && one.containerId !== "") ?? false;
-  const isKnown = Boolean(container) && (task.spec?.sidecars ?? []).every(isCreated);
+  const isKnown = ["", ...(task.spec?.sidecars ?? []).map((one) => one.name)].every((container) =>
+    isCreated(task, container),
+  );
   return !isKnown || imageVolumesOf(task).includes(name);
+}
+
+/** Whether the node has reported that container of the task, and so its image volumes. `name` is empty for the main one. */
+export function isCreated({ status }: Task, name: string): boolean {
+  const { container } = status ?? {};
+  if (!container || name === "") return Boolean(container);
+  return container.extras.some((one) => one.name === name && one.containerId !== "");
 }
 
 /**

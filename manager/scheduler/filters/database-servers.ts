@@ -3,13 +3,13 @@
  * (`contract/second-server.ts`) cannot know whether replicas will meet on a node, or that a node's volume is a share.
  */
 import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
-import { reportedPathsOf, unreportedSources } from "../../../model/data/bind-sources.ts";
+import { unreportedSources } from "../../../model/data/bind-sources.ts";
 import { oneServerFiles } from "../../../model/data/database-servers.ts";
 import { isOff } from "../../../model/task-state.ts";
-import type { Task } from "../../../proto/generated.ts";
+import type { Node, Task } from "../../../proto/generated.ts";
 import type { VolumeUser } from "../cluster-facts.ts";
 import { isDatabaseServer, localKey, sharedKey, type NodeInfo } from "../node-info.ts";
-import { nodes, type Filter } from "./filter.ts";
+import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** The task's database files, unless its service lets several servers use them. */
 function filesOf(task: Task, { facts }: NodeInfo): ReturnType<typeof oneServerFiles> {
@@ -56,25 +56,17 @@ function takenSource(task: Task, info: NodeInfo, shares: readonly string[]): str
   })?.source;
 }
 
-/** For each source of the task, the ids of the nodes that have not yet said whether it is a share. */
-type LateNodes = ReadonlyMap<string, ReadonlySet<string>>;
-
-function lateNodesOf(task: Task, { facts }: NodeInfo): LateNodes {
-  const spec = facts.serviceSpec(task.serviceId) ?? null;
-  const late = new Map<string, Set<string>>();
-  if (reportedPathsOf({ spec }).length === 0) return late;
-  for (const node of facts.nodes())
-    for (const source of unreportedSources(task, spec, node))
-      late.getOrInsertComputed(source, () => new Set()).add(node.id);
-  return late;
+function unreportedOn(task: Task, { facts }: NodeInfo, node: Node | undefined): readonly string[] {
+  return node ? unreportedSources(task, facts.serviceSpec(task.serviceId) ?? null, node) : [];
 }
 
-/** Like {@link takenSource}, if each directory that a node has not reported on turns out to be a share. */
-function unclearSource(task: Task, info: NodeInfo, late: LateNodes): string | undefined {
-  return filesOf(task, info).find((files) => {
-    const ids = late.get(files.source);
-    return ids !== undefined && meetsOnShare(task, info, files, (nodeId) => ids.has(nodeId));
-  })?.source;
+/** The source on which the task may be a second server, because this node or another server's has not said whether it is a share. */
+function unclearSource(task: Task, info: NodeInfo): string | undefined {
+  return filesOf(task, info).find((files) =>
+    meetsOnShare(task, info, files, (nodeId) =>
+      unreportedOn(task, info, info.facts.node(nodeId)).includes(files.source),
+    ),
+  )?.source;
 }
 
 export const databaseServerFilter: Filter = {
@@ -109,18 +101,26 @@ export const unreportedDirectoryFilter: Filter = {
   about: "node",
   prepare(task) {
     if (!isDatabaseServer(task)) return undefined;
-    let late: LateNodes | undefined;
-    return (info) => unclearSource(task, info, (late ??= lateNodesOf(task, info))) === undefined;
+    // Usually no node is late. Then no server has to be compared with the others.
+    let isAnyLate: boolean | undefined;
+    return (info) => {
+      const isLate = (node: Node): boolean => unreportedOn(task, info, node).length > 0;
+      isAnyLate ??= Iterator.from(info.facts.nodes()).some(isLate);
+      return !(isAnyLate || isLate(info.node)) || unclearSource(task, info) === undefined;
+    };
   },
   shortages(task, info) {
-    const source = unclearSource(task, info, lateNodesOf(task, info));
+    const source = unclearSource(task, info);
     if (source === undefined) return [];
+    const isLateHere = unreportedOn(task, info, info.node).includes(source);
+    const node = isLateHere ? `node ${nameOf(info)}` : "the node of another replica";
+    const name = info.facts.serviceSpec(task.serviceId)?.annotations?.name ?? "";
     return [
       {
         what: "database files",
-        needed: `the nodes' reports on whether ${source} is a share`,
-        available: "a report is missing",
-        change: "wait for the report, and check that the nodes are ready (swarm node ls)",
+        needed: `a report on whether ${source} is a share`,
+        available: `none from ${node}`,
+        change: `bring back or remove ${node} (if each node has its own ${source}, set the label ${SHARES_DATA_LABEL}=${name})`,
         cost: 2,
       },
     ];

@@ -151,6 +151,7 @@ networks: { bridge: { external: true } }
       await swarm(`service update --no-resolve-image --image db:17.1 ${covers}`);
       for (const count of [0, 2, 1]) await swarm(`service scale ${covers}=${count}`);
       assert.equal(await rowsOf(covers), "");
+      assert.equal(await swarm(`run ${covers} -- sh -c 'ls /db/data'`), "");
       await swarm(`service rm ${covers} ${filler}`);
     });
 

@@ -24,6 +24,8 @@ import { pruneClassOf } from "../../../manager/volumes/records/removal.ts";
 import { ruleContextOf } from "../../../manager/store/rule-context.ts";
 import { imageVolumeUseOf } from "../../../model/data/image-volume-policy.ts";
 import { hasImageVolumes, imageReplicaOf } from "../../../model/data/image-volumes.ts";
+import { inUse } from "../../../manager/store/unstorable.ts";
+import { unstorable } from "../../../proto/storable.ts";
 import { volumeLookupOf } from "../../../manager/store/volume-lookup.ts";
 import { neededFiles } from "../../../model/data/needed-files.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -732,6 +734,13 @@ describe("a volume that only the image declares", () => {
       const service = withDirectory("shop_db", "db:1");
       await start(service);
       assert.deepEqual(needsOf(service, 2), [["/app"], [imageVolumeName("shop_db.2", "data")]]);
+    });
+
+    it("does not keep a manager of 0.6.0 from joining", async () => {
+      await start(withDirectory("shop_db", "plain"));
+      const { view } = cluster.harness.store;
+      assert.ok(view.directory.get("shop_db:/srv/app")?.lastUse);
+      assert.deepEqual([...inUse(new Set(unstorable("")), view).values()], []);
     });
 
     it("is not checked after a run on release 0.6.0, which reports no image volumes", async () => {

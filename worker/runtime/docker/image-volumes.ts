@@ -298,17 +298,19 @@ export class ImageVolumes {
     signal: AbortSignal,
   ): Promise<void> {
     const names = await this.#neededNames(signal);
-    // For a one-off task, the names are those of its service's replica.
+    // Only a one-off task is checked with anonymous volumes. The names are then those of its service's replica.
+    const isRun = this.#keeping === "anonymous";
     const isKnown = (target: string): boolean =>
       names.some(
         (name) =>
-          name === imageVolumeAt(this.#replica || replicaInName(name), this.#container, target),
+          name ===
+          imageVolumeAt(isRun ? replicaInName(name) : this.#replica, this.#container, target),
       );
     const added = declared.filter((target) => !isKnown(target));
     const written = await this.#writtenVolumes(names, signal);
     if (added.length > 0) written.push(...(await this.#writtenMounts(own, signal)));
     const sources = own.map(({ Source }) => Source);
-    await mustGetFiles(this.#task, written, { targets, sources, added });
+    await mustGetFiles(this.#task, written, { targets, sources, added, isRun });
   }
 
   /** The predecessor may have saved its first files when it stopped, after this container was created. */

@@ -34,6 +34,8 @@ interface ContainerMounts {
   readonly sources: readonly string[];
   /** Those of `targets` that only the new image declares. */
   readonly added: readonly string[];
+  /** Whether the container is that of a one-off command. */
+  readonly isRun: boolean;
 }
 
 /** Whether a mount at `inner` would hide files of the volume. A link is not followed, since it may lead to any path of the node. */
@@ -68,22 +70,26 @@ function innerMount({ type, source, subpath = "", target }: WrittenMount, inner:
 export async function mustGetFiles(
   { serviceAnnotations }: Task,
   written: readonly WrittenMount[],
-  { targets, sources, added }: ContainerMounts,
+  { targets, sources, added, isRun }: ContainerMounts,
 ): Promise<void> {
   const update = `swarm service update ${shellWord(serviceAnnotations?.name ?? "")}`;
   // The next deployment of a stack would undo a mount that is not in its files.
   const isInStack = Boolean(serviceAnnotations?.labels[STACK_LABEL]);
-  const isRun = serviceAnnotations?.labels[FILES_OF_LABEL] !== undefined;
+  const isComposeRun = serviceAnnotations?.labels[FILES_OF_LABEL] !== undefined;
   const earlier = targets.filter((target) => !added.includes(target));
   for (const one of written) {
     const { source, target, path } = one;
     const isOfImage = one.type === "image";
     const refusal = (cause: string, { flag, entry }: Advice): Error => {
-      if (isRun)
+      if (isRun) {
+        const see = isComposeRun
+          ? `add ${entry} to the service's volumes in its Compose file`
+          : `give the service this mount: ${flag}`;
         return failedPrecondition(
-          `${cause}, and discard what the command writes there. To see them, add ${entry} to the service's volumes in its Compose file`,
+          `${cause}, and discard what the command writes there. To see them, ${see}`,
           { details: NEVER_RAN },
         );
+      }
       const keep = isInStack
         ? `add ${entry} to the service's volumes in its Compose file, and deploy it again`
         : `${update} --mount-add ${shellWord(flag)}`;
