@@ -31,7 +31,10 @@ export interface SecondServer {
   readonly source: string;
   /** Whether a user has allowed it, with {@link SHARES_DATA_LABEL}. */
   readonly isAgreed: boolean;
-  /** False outside Compose mode, where services with one volume name may have a copy each, on different nodes. */
+  /**
+   * Whether the specs alone forbid it. Outside Compose mode, constraints may give each service a node and a copy of its own,
+   * so the leader refuses such a pair only if one node fits both.
+   */
   readonly isRefused: boolean;
 }
 

@@ -12,6 +12,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { SharedRuns } from "../../lib/shared-runs.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Facts } from "../../manager/health/facts.ts";
+import { pairedDatabases } from "../../manager/health/stack-checks.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type ListFilter, type ListTasksRequest } from "../../proto/generated.ts";
 import { listExceptions } from "../access/exceptions.ts";
@@ -115,6 +116,19 @@ async function readPlacements(
   return tasks.map(({ nodeId, serviceId }) => ({ NodeID: nodeId, ServiceID: serviceId }));
 }
 
+async function readDatabasePlacements(
+  request: ApiRequest,
+  services: Facts["services"] = [],
+): Promise<Facts["placements"]> {
+  const serviceIds = [...pairedDatabases(services)];
+  if (serviceIds.length === 0) return [];
+  const wanted = listOf(request, { serviceIds, desiredStates: [TaskState.RUNNING] });
+  const { tasks } = await request.control().listTasks(wanted, request.call);
+  return tasks
+    .filter(({ nodeId }) => nodeId !== "")
+    .map(({ nodeId, serviceId }) => ({ NodeID: nodeId, ServiceID: serviceId }));
+}
+
 async function readNodesOnEncrypted(
   request: ApiRequest,
   nodes: readonly Node[],
@@ -189,8 +203,9 @@ class Reads {
 
 async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Partial<Facts>> {
   const { control, consistency, person } = reads.request;
+  const services = await reads.get("services", "GET /services", readServices);
   return {
-    services: await reads.get("services", "GET /services", readServices),
+    services,
     tasks: await reads.get("tasks", "GET /tasks", readTroubledTasks),
     // After the services: a site that is down then was not read before its service had started.
     sites: await reads.get("the sites", "GET /skep/v1/sites", async ({ call }) =>
@@ -202,6 +217,9 @@ async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Par
     ),
     placements: await reads.get("the tasks of nodes with conditions", "GET /tasks", (request) =>
       readPlacements(request, nodes),
+    ),
+    databasePlacements: await reads.get("the tasks of databases", "GET /tasks", (request) =>
+      readDatabasePlacements(request, services),
     ),
     nodesOnEncrypted: await reads.get("the tasks on encrypted overlays", "GET /tasks", (request) =>
       readNodesOnEncrypted(request, nodes),

@@ -25,6 +25,8 @@ export interface Facts {
   readonly tasks?: readonly Task[] | undefined;
   /** The services that run on the nodes with conditions. */
   readonly placements?: readonly Pick<Task, "NodeID" | "ServiceID">[] | undefined;
+  /** Where the services run that have a database server on the same source as another. */
+  readonly databasePlacements?: Facts["placements"];
   /** Of the nodes that cannot encrypt, the IDs of those with a task on an overlay that has the option `encrypted`. */
   readonly nodesOnEncrypted?: readonly string[] | undefined;
   readonly addressUsage?: AddressUsage | undefined;

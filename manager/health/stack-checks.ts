@@ -3,7 +3,7 @@ import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
 import { serverFilesOf } from "../../contract/database-files.ts";
 import { commonFilesOf, keepsRunning } from "../../contract/database.ts";
-import { secondServers } from "../../contract/second-server.ts";
+import { secondServers, type SecondServer } from "../../contract/second-server.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { isInComposeMode } from "../../contract/views/mode.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
@@ -119,18 +119,42 @@ export const unfinishedRequests: Check = ({ services = [] }) => {
   return { well: "", findings: [...requests.values()].flatMap(unfinishedParts) };
 };
 
-/** Two servers of a database on one directory, even if a user has agreed to that. */
-export const duplicateDatabaseServers: Check = (facts) => {
-  const { services = [] } = facts;
-  // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
-  const isCompose = ({ Spec }: Service): boolean => isInComposeMode(Spec);
+const isCompose = ({ Spec }: Service): boolean => isInComposeMode(Spec);
+
+/** The running services with those in Compose mode first, by name, and their pairs of database servers on one source. */
+function serverPairs(services: readonly Service[]): {
+  readonly named: ReadonlyMap<string, Service>;
+  readonly pairs: readonly SecondServer[];
+} {
   const servers = services
     .filter(({ Spec }) => keepsRunning(Spec) && !isStopped(Spec))
     .toSorted((a, b) => Number(isCompose(b)) - Number(isCompose(a)));
-  const named = new Map(servers.map((one) => [serviceName(one), one]));
-  const pairs = secondServers(
-    servers.map(({ Spec }) => ({ spec: Spec, before: undefined })),
-  ).filter(({ service, other }) => service !== other && isCompose(named.get(other)!));
+  const pairs = secondServers(servers.map(({ Spec }) => ({ spec: Spec, before: undefined })));
+  return {
+    named: new Map(servers.map((one) => [serviceName(one), one])),
+    pairs: pairs.filter(({ service, other }) => service !== other),
+  };
+}
+
+/** The IDs of the services for `Facts.databasePlacements`. */
+export function pairedDatabases(services: readonly Service[]): readonly string[] {
+  const { named, pairs } = serverPairs(services);
+  const names = new Set(pairs.flatMap(({ service, other }) => [service, other]));
+  return [...names].map((name) => named.get(name)!.ID);
+}
+
+/** Two servers of a database on one directory, even if a user has agreed to that. */
+export const duplicateDatabaseServers: Check = (facts) => {
+  const { named, pairs: all } = serverPairs(facts.services ?? []);
+  const servers = [...named.values()];
+  const placed = groupBy(facts.databasePlacements ?? [], ({ ServiceID }) => ServiceID);
+  const nodesOf = (name: string): ReadonlySet<string | undefined> =>
+    new Set(placed.get(named.get(name)!.ID)?.map(({ NodeID }) => NodeID));
+  // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
+  const pairs = all.filter(
+    ({ service, other }) =>
+      isCompose(named.get(other)!) || !nodesOf(service).isDisjointFrom(nodesOf(other)),
+  );
   const findings = [...groupBy(pairs, ({ service }) => service).values()].map(
     ([{ service, other, source }]): KnownFinding => {
       const [second, first] = [named.get(service)!, named.get(other)!];

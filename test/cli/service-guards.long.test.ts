@@ -264,6 +264,21 @@ describe("the leader's guards", function () {
       assert.equal(Findings.filter(({ Code }) => Code === "databases-share-data").length, 1);
     });
 
+  it("refuses a second server outside Compose mode too, unless no node fits both", async () => {
+    const create = (name: string, flags = ""): string =>
+      `service create --no-resolve-image --name ${name} ${flags} --mount src=rows,dst=${DATA} postgres:17`;
+    const found = async () =>
+      (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
+        ({ Code }) => Code === "databases-share-data",
+      );
+    await rig.swarm(create("first"));
+    await rig.swarm(create("second"), { reason: "second-writer" });
+    await rig.swarm(create("apart", "-d --constraint node.labels.other==true"));
+    assert.deepEqual(await found(), []);
+    await rig.swarm(create("second", `--label ${SHARES_DATA_LABEL}=first`));
+    assert.match((await found())[0]?.Cause ?? "", /run two database servers on rows/);
+  });
+
   it("refuses replicas that would run servers on one share, also on different nodes", async () => {
     const create = `service create -d --no-resolve-image --name db --mount src=rows,dst=${DATA},volume-opt=type=nfs,volume-opt=device=:/rows`;
     const refused = { reason: "second-writer" } as const;
