@@ -15,7 +15,7 @@ import { portName } from "../../model/port-name.ts";
 import { factsOf, type ClusterFacts } from "../scheduler/cluster-facts.ts";
 import { nameOf } from "../scheduler/filters/filter.ts";
 import { forecastService, type Forecast } from "../scheduler/forecast.ts";
-import { isActive, NodeInfo } from "../scheduler/node-info.ts";
+import { isActive, isDatabaseServer, NodeInfo } from "../scheduler/node-info.ts";
 import type { NodeSet } from "../scheduler/node-set.ts";
 import { TimeSlicer } from "../scheduler/time-slicer.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/node-fit.ts";
@@ -86,9 +86,9 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
   const slicer = new TimeSlicer(clock);
   const fits: NodeFit[] = [];
   const facts = factsOf(store);
-  // Load all nodes only for cluster volumes, whose availability depends on the tasks of other nodes.
+  // Load all nodes only for cluster volumes and databases, whose placement depends on the tasks of other nodes.
   const picture =
-    clusterMounts(task).length > 0
+    clusterMounts(task).length > 0 || isDatabaseServer(task)
       ? await currentNodes(modules, new Set(), call.signal)
       : undefined;
   // The task replaces the other tasks of its slot, so their resources count as free.

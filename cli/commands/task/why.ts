@@ -1,4 +1,4 @@
-import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, onCode, SwarmError } from "../../../lib/errors.ts";
 import { ifFound, send, type Api } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
 import { hasEnded, isPaused } from "../../../contract/views/lifecycle.ts";
@@ -63,16 +63,23 @@ async function findTask(
   name: string,
   nodes: readonly Node[],
 ): Promise<{ readonly task: Task; readonly service?: Service }> {
-  const named = await ifFound(readTask(api, name));
+  // The name of a service may also be the beginning of several tasks' IDs.
+  const found = await send(api, "GET /services/:id", { id: name }).catch(
+    onCode(undefined, "not-found", "invalid"),
+  );
+  const named =
+    found && serviceName(found) === name ? undefined : await ifFound(readTask(api, name));
   if (named) return { task: named };
-  const service = await send(api, "GET /services/:id", { id: name }).catch((error: unknown) => {
-    if (!isSwarmError(error, "not-found")) throw error;
-    throw new SwarmError(
-      "not-found",
-      `no such task or service: ${name}. "swarm task ls" and "swarm service ls" list them`,
-      { cause: error },
-    );
-  });
+  const service =
+    found ??
+    (await send(api, "GET /services/:id", { id: name }).catch((error: unknown) => {
+      if (!isSwarmError(error, "not-found")) throw error;
+      throw new SwarmError(
+        "not-found",
+        `no such task or service: ${name}. "swarm task ls" and "swarm service ls" list them`,
+        { cause: error },
+      );
+    }));
   const slots = slotsOf(await tasksOf(api, service.ID));
   const tasks = slots.flatMap((slot) => currentTask(slot.tasks) ?? []);
   const task =

@@ -87,7 +87,7 @@ export const databaseServerFilter: Filter = {
         what: "database files",
         needed: `${source} without another server`,
         available: "in use by another replica",
-        change: `run one replica of ${name}, or give each its own files with {{.Task.Slot}} in the mount's source (if all may write at once, set the label ${SHARES_DATA_LABEL}=${name})`,
+        change: `run fewer replicas of ${name} (if all may write at once, set the label ${SHARES_DATA_LABEL}=${name}; {{.Task.Slot}} in a volume's name gives each its own, but starts the running ones empty)`,
         cost: 2,
       },
     ];

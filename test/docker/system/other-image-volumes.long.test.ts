@@ -195,7 +195,9 @@ volumes: { rows: {} }
       const read = "run --rm -T db sh -c 'cat /db/data/rows'";
       const { code, err } = await attempt(compose(17, read));
       assert.notEqual(code, 0);
-      const [entry = ""] = /\{ type: volume.*? \} \}|\S+:\/db\/data/.exec(err) ?? assert.fail(err);
+      const [entry = ""] =
+        (type === "bind" ? /\S+:\/db\/data/ : /\{ type: volume.*? \} \}/).exec(err) ??
+        assert.fail(err);
       assert.equal(await swarm(compose(17, read, entry.replace("SOURCE", "rows"))), "row");
       await swarm(`stack rm hides-${type}`);
     });

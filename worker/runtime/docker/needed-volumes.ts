@@ -59,7 +59,7 @@ function innerMount({ type, source, subpath = "", target }: WrittenMount, inner:
   }
   const path = join(subpath, rest);
   // Only the Compose file knows the volume's key, or that it stands for a directory of the project.
-  const entry = `{ type: volume, source: SOURCE, target: ${inner}, volume: { subpath: ${rest} } }, with the source that is mounted at ${target} (for a directory: SOURCE/${rest}:${inner}),`;
+  const entry = `SOURCE/${rest}:${inner} (if SOURCE, which is mounted at ${target}, is a directory) or { type: volume, source: SOURCE, target: ${inner}, volume: { subpath: ${rest} } } (if it is a volume)`;
   return {
     flag: `type=volume,source=${source},volume-subpath=${path},target=${inner}`,
     entry: type === "image" ? inner : entry,
