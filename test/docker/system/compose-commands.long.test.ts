@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { splitWords } from "../../../lib/words.ts";
 import { runSwarm, type World } from "../../cli/harness.ts";
+import { imageRoot } from "../../lab/image.ts";
 import { SystemCluster } from "../../system/cluster.ts";
 import { IMAGE, useEngine } from "../engine.ts";
 
@@ -143,4 +144,26 @@ describe("swarm compose exec, run and cp, on an engine", function () {
       assert.equal(await compose("run --build app"), `${code}\n`);
     }
   });
+
+  for (const place of ["a node", "the user's machine"])
+    it(`builds an image from another service's new image, on ${place}`, async () => {
+      write(
+        "compose.yaml",
+        `services:
+  base: { build: base, image: shop-base, networks: [bridge] }
+  app: { build: app, depends_on: [base], networks: [bridge] }
+networks: { bridge: { external: true } }`,
+      );
+      write("app/Dockerfile", `FROM shop-base\nCMD ["cat", "/code"]\n`);
+      const PATH = fs.mkdtempSync(join(engine().dir, "bin-"));
+      if (place !== "a node")
+        fs.symlinkSync(join(imageRoot("28"), "usr/bin/docker"), join(PATH, "docker"));
+      const env = { SWARM_HOST: host, DOCKER_HOST: engine().host, DOCKER_CONFIG: PATH, PATH };
+      for (const code of [`old on ${place}`, `new on ${place}`]) {
+        write("base/Dockerfile", `FROM ${IMAGE}\nCOPY code /code\n`);
+        write("base/code", code);
+        await compose("build", 0, { env });
+        assert.equal(await compose("run --no-deps app"), code);
+      }
+    });
 });
