@@ -4,13 +4,23 @@ const ROWS_UNKNOWN = 24;
 
 export const COLUMNS_UNKNOWN = 80;
 
-/** The signals that users send to programs. Those that stop a job are missing, because they concern this process. */
+/**
+ * The signals that a one-off command gets besides SIGINT and SIGTERM. Like Compose, the list leaves out SIGCHLD, SIGPIPE
+ * and SIGURG. It also leaves out those that report a fault or a limit of this process, and SIGTTIN and SIGTTOU: with a
+ * listener for these two, a background process would repeat its access to the terminal endlessly instead of stopping.
+ */
 const FORWARDED_SIGNALS = [
   "SIGHUP",
   "SIGQUIT",
   "SIGUSR1",
   "SIGUSR2",
+  "SIGABRT",
   "SIGALRM",
+  "SIGVTALRM",
+  "SIGPROF",
+  "SIGIO",
+  "SIGPWR",
+  "SIGTSTP",
   "SIGCONT",
   "SIGWINCH",
 ] as const;
