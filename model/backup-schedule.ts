@@ -15,6 +15,7 @@ import {
 } from "../proto/generated.ts";
 import { withRuleChangeNoted } from "./backup-retention.ts";
 import { storesBackupSwitch } from "./capability.ts";
+import { volumeSources } from "./data/volume-mounts.ts";
 import { hasRegistered } from "./task-state.ts";
 
 /**
@@ -101,6 +102,13 @@ export function swarmScheduleSetAtMs(spec: ClusterSpec, stored: Cluster, nowMs: 
   return isKept ? stored.backupScheduleSetAtMs : nowMs;
 }
 
+/** Whether `service` mounts a volume that `stored`, which it replaces, does not. */
+function addsVolume({ spec }: Service, stored: Service): boolean {
+  if (spec?.task === stored.spec?.task) return false;
+  const known = new Set(volumeSources(stored.spec?.task ?? null));
+  return volumeSources(spec?.task ?? null).some((source) => !known.has(source));
+}
+
 /**
  * `written`, which replaces `stored`, with the times of its backup schedule and retention changes updated. Every writer
  * of a spec calls this, so a rollback counts like any other change.
@@ -115,7 +123,11 @@ export function withScheduleNoted(
   if (!rule) {
     // The swarm's schedule applies from the moment that the service has no setting of its own.
     const isFreed = old || (stored?.spec?.needsNoBackup && !service.spec?.needsNoBackup);
-    const backupScheduleSetAtMs = isFreed ? nowMs : (stored?.backupScheduleSetAtMs ?? 0);
+    // An added volume may be old, so its first backup would be due at once, and interrupt the update. No other write
+    // may postpone that backup: one that recurs at the scheduled time would do so for ever.
+    const isPostponed = stored && !stored.backupStatus && addsVolume(service, stored);
+    const backupScheduleSetAtMs =
+      isFreed || isPostponed ? nowMs : (stored?.backupScheduleSetAtMs ?? 0);
     return { ...service, backupScheduleSetAtMs };
   }
   // A service that was created stopped has had nothing to back up, so its schedule begins at its first start.

@@ -179,8 +179,6 @@ export class Coverage {
       cluster?.backupScheduleSetAtMs ?? 0,
       service.meta?.createdAtMs ?? 0,
       service.backupScheduleSetAtMs,
-      // An update may have given it an existing volume. Its first backup must not interrupt that deployment.
-      service.backupStatus ? 0 : (service.meta?.updatedAtMs ?? 0),
       copies.length > 0 ? firstMs : 0,
     );
   }

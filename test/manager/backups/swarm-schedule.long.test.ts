@@ -760,11 +760,30 @@ describe("the swarm's backup schedule", () => {
   it("does not interrupt the update that gives a service an existing volume", async () => {
     await add("db", ["data"]);
     await world.fill("w1", "data", "row 1", "db");
+    const { spec } = view().service.resolve("db");
+    const update = (next: ServiceSpec | null) =>
+      change("db", (db) => withScheduleNoted({ ...db, spec: next }, db, world.clock.now()));
+    await update({ ...spec!, task: make("TaskSpec") });
     world.clock.set(3 * DAY_MS);
-    await change("db", ({ spec }) => ({ spec: { ...spec!, stopped: true } }));
+    await update(spec);
     assert.deepEqual(due(), []);
     world.clock.set(DAY_MS);
     assert.deepEqual(due(), ["db"]);
+  });
+
+  it("makes the first backup of a service that is written just after the scheduled time", async () => {
+    await add("report", ["data"], JOB);
+    await world.fill("w1", "data", "row 1", "report");
+    world.clock.set(DAY_MS - ((world.clock.now() - 3 * 3_600_000) % DAY_MS) + 1_000);
+    assert.deepEqual(due(), ["report"]);
+    // A scheduled job's status is written like this when its run begins.
+    await change("report", () => ({ jobStatus: make("JobStatus") }));
+    assert.deepEqual(due(), ["report"]);
+    await change("report", (report) => {
+      const spec = { ...report.spec!, task: { ...report.spec!.task!, forceUpdate: 1 } };
+      return withScheduleNoted({ ...report, spec }, report, world.clock.now());
+    });
+    assert.deepEqual(due(), ["report"]);
   });
 
   it("saves and recovers a volume that only the image declares", async () => {
