@@ -6894,10 +6894,9 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1821
         },
-        "formerServices": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1831
+        "formerUsers": {
+         "type": "FormerUsers",
+         "id": 1900
         },
         "owner": {
          "type": "string",
@@ -6976,6 +6975,15 @@ export const descriptor = JSON.parse(`{
           "STATE_LEFT_BEHIND": 2,
           "STATE_INCOMING": 3
          }
+        }
+       }
+      },
+      "FormerUsers": {
+       "fields": {
+        "services": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
         }
        }
       },

@@ -3300,8 +3300,8 @@ export interface VolumeCopy {
   readonly unstartedReplicas: readonly string[];
   /** The image volumes that its replicas had at their last start on it. Any files of it that those cover were hidden already. */
   readonly imageVolumesBeside: readonly string[];
-  /** For a volume `NAME.skep-replaced-TIME` of a team: the services whose data it was when it was set aside. */
-  readonly formerServices: readonly string[];
+  /** For a volume `NAME.skep-replaced-TIME` of a team. Null = not known, because a manager with 0.6.0 could not store it. */
+  readonly formerUsers: FormerUsers | null;
   /** The stack, or otherwise the service, that used it first. */
   readonly owner: string;
   /** Lineage id, shared by all copies and backups derived from the same data. An empty new volume gets a new one. */
@@ -3334,6 +3334,12 @@ export interface VolumeCopy {
   readonly generation: number;
   /** The record or the disk is known to have gone back. If the copy is missing, its replicas wait whatever the policy says. */
   readonly hasGoneBack: boolean;
+}
+
+/** Whose data a volume had when a move or restore set that data aside. */
+export interface FormerUsers {
+  /** Empty if it was no service's. */
+  readonly services: readonly string[];
 }
 
 /** A mount that somebody below admin has added. It must not lead to a directory or device of the node. */
@@ -6832,6 +6838,7 @@ export interface Messages {
   Directory: Directory;
   ReplicaDirectory: ReplicaDirectory;
   VolumeCopy: VolumeCopy;
+  FormerUsers: FormerUsers;
   MountGuard: MountGuard;
   VolumeAccess: VolumeAccess;
   Network: Network;

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
-import { originalName } from "../../contract/local-volume.ts";
+import { isReplacedName, originalName } from "../../contract/local-volume.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
@@ -232,13 +232,19 @@ export function giveVolumes(tx: Transaction, services: readonly Service[], team:
   // Data without a team may be anybody's.
   const keys = new Set(given.filter((copy) => view.team.get(copy.teamId)).map(keyOf));
   const setAside = [...view.volumeCopy.all()].filter(
-    (copy) =>
-      keys.has(keyOf(copy)) &&
-      copy.formerServices.some((name) => names.includes(name)) &&
-      copy.formerServices.every((name) => isInTeam(name) || !lookup.service(name)),
+    (copy) => isReplacedName(copy.name) && keys.has(keyOf(copy)),
   );
-  for (const copy of new Set([...given, ...older, ...setAside]))
-    tx.update("volumeCopy", { ...copy, teamId });
+  const own = setAside.filter(
+    ({ formerUsers }) =>
+      formerUsers?.services.some((name) => names.includes(name)) &&
+      formerUsers.services.every((name) => isInTeam(name) || !lookup.service(name)),
+  );
+  const moved = new Set([...given, ...older, ...own]);
+  for (const copy of moved) tx.update("volumeCopy", { ...copy, teamId });
+  // Data whose users are not known may be the services' or unrelated, so neither team may have it.
+  for (const copy of setAside)
+    if (!copy.formerUsers && !moved.has(copy))
+      tx.update("volumeCopy", { ...copy, teamId: NO_TEAM });
 }
 
 /** The service with the team of its spec in its `volumeAccess`. */

@@ -27,7 +27,8 @@ const LEADERS_OWN: ReadonlySet<string> = new Set([
   "Stack.formerSites",
   "VolumeCopy.unstartedReplicas",
   "VolumeCopy.imageVolumesBeside",
-  "VolumeCopy.formerServices",
+  "VolumeCopy.formerUsers",
+  "FormerUsers",
 ]);
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */

@@ -173,8 +173,8 @@ export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
   draft.rejoinedNodes.set(earlier.nodeId, copy.nodeId);
   const lastUsedAtMs = Math.max(earlier.lastUsedAtMs, copy.lastUsedAtMs);
   const claims = [...earlier.claims.filter((claim) => !claimOf(copy, claim)), ...copy.claims];
-  const { formerServices } = earlier;
-  return withClaims({ ...known, owner, teamId, formerServices, dataId, lastUsedAtMs }, claims);
+  const { formerUsers } = earlier;
+  return withClaims({ ...known, owner, teamId, formerUsers, dataId, lastUsedAtMs }, claims);
 }
 
 /**

@@ -182,7 +182,7 @@ export function noteRestored(
   draft.write(tx);
 }
 
-export type Ownership = Pick<VolumeCopy, "teamId" | "formerServices">;
+export type Ownership = Pick<VolumeCopy, "teamId" | "formerUsers">;
 
 /** Whose data the volume has before it is replaced. A superseded copy has no claims, so those of its lineage count too. */
 export function ownershipOf(view: StoreView, { nodeId, volume }: PlacedVolume): Ownership {
@@ -190,7 +190,7 @@ export function ownershipOf(view: StoreView, { nodeId, volume }: PlacedVolume): 
   const services = copiesOf(view, volume)
     .filter((one) => one.id === id || (one.dataId !== "" && one.dataId === dataId))
     .flatMap(({ claims }) => claims.map(({ service }) => service));
-  return { teamId, formerServices: [...new Set(services)] };
+  return { teamId, formerUsers: { services: [...new Set(services)] } };
 }
 
 /**

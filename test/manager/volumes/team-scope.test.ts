@@ -13,10 +13,11 @@ import { mountKey, TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { withLabel } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
 import { MountType } from "../../../proto/generated.ts";
+import { unstorable, withoutFields } from "../../../proto/storable.ts";
 import { planMounts } from "../../../worker/runtime/process/mount-plan.ts";
 import { Volumes } from "../../../worker/runtime/process/volumes.ts";
 import { BackupWorld } from "../backups/backup-world.ts";
-import { isReplacedName } from "../../../contract/local-volume.ts";
+import { isReplacedName, replacedName } from "../../../contract/local-volume.ts";
 import { END, tarMember } from "../../../contract/volume-archive/tar-blocks.ts";
 import { aService } from "../../fakes/objects.ts";
 import { errorWith } from "../../assert-error.ts";
@@ -38,6 +39,14 @@ describe("a member's operations on data", () => {
       .filter(({ name }) => isReplacedName(name))
       .map(({ nodeId, teamId }) => `${nodeId} ${teamId}`)
       .toSorted();
+  const volumesOf = async (team: string) =>
+    (await shownVolumes(as(team), ALL, signal)).volumes.map((one) => one.volume?.name);
+  async function giveToBlue(): Promise<void> {
+    await world.store.update((tx) => {
+      for (const name of ["red", "blue"]) tx.create("team", teamOf(name));
+    });
+    await world.store.update((tx) => giveVolumes(tx, [tx.view.service.resolve("db")], "blue"));
+  }
 
   beforeEach(async () => {
     world = new BackupWorld();
@@ -95,12 +104,37 @@ describe("a member's operations on data", () => {
     await world.backUp("db", "w1", "data");
     const archive = fs.readFileSync(world.backupsOn("m1")[0]!);
     await restoreVolume({ ...work, overwrite: true }, world.modules, world.client(archive));
-    await world.store.update((tx) => {
-      for (const name of ["red", "blue"]) tx.create("team", teamOf(name));
-    });
-    await world.store.update((tx) => giveVolumes(tx, [tx.view.service.resolve("db")], "blue"));
+    await giveToBlue();
     assert.deepEqual((await shownVolumes(as("red"), ALL, signal)).volumes, []);
     assert.equal((await shownVolumes(as("blue"), ALL, signal)).volumes.length, 2);
+  });
+
+  it("shows no team the data that 0.6.0 has set aside, before or after the service goes to another", async () => {
+    // 0.6.0 creates this volume without labels, and records only what the node reports.
+    const name = replacedName("data", 0);
+    await new Volumes(world.path("w1", "volumes")).create(name, {});
+    await world.fill("w1", name, "earlier");
+    assert.deepEqual(await volumesOf("red"), ["data"]);
+    await giveToBlue();
+    assert.deepEqual([await volumesOf("red"), await volumesOf("blue")], [[], ["data"]]);
+    assert.deepEqual(teamsOfSetAside(), ["w1 "]);
+  });
+
+  it("takes data from the former team that was set aside while a manager ran 0.6.0", async () => {
+    await world.backUp("db", "w1", "data");
+    const archive = fs.readFileSync(world.backupsOn("m1")[0]!);
+    await restoreVolume({ ...work, overwrite: true }, world.modules, world.client(archive));
+    const unknownToOld = new Set(unstorable(""));
+    await world.store.update((tx) => {
+      for (const copy of tx.view.volumeCopy.all()) {
+        const stored = withoutFields("VolumeCopy", copy, unknownToOld, () => {});
+        tx.update("volumeCopy", make("VolumeCopy", stored));
+      }
+    });
+    assert.deepEqual(teamsOfSetAside(), ["w1 red"]);
+    await giveToBlue();
+    assert.deepEqual([await volumesOf("red"), await volumesOf("blue")], [[], ["data"]]);
+    assert.equal((await shownVolumes(world.modules, ALL, signal)).volumes.length, 2);
   });
 
   it("leaves unrelated data of the same name with the former team, wherever that was set aside", async () => {
@@ -110,10 +144,7 @@ describe("a member's operations on data", () => {
     await world.fill("m1", "data", "unrelated");
     for (const node of ["w1", "m1"])
       await restoreVolume({ ...work, node, overwrite: true }, world.modules, world.client(archive));
-    await world.store.update((tx) => {
-      for (const name of ["red", "blue"]) tx.create("team", teamOf(name));
-    });
-    await world.store.update((tx) => giveVolumes(tx, [tx.view.service.resolve("db")], "blue"));
+    await giveToBlue();
     assert.deepEqual(teamsOfSetAside(), ["m1 red", "w1 blue"]);
   });
 
@@ -128,10 +159,7 @@ describe("a member's operations on data", () => {
       await world.claim("m1", "data", users, true);
       await world.lose("w1");
       await world.recover();
-      await world.store.update((tx) => {
-        for (const name of ["red", "blue"]) tx.create("team", teamOf(name));
-      });
-      await world.store.update((tx) => giveVolumes(tx, [tx.view.service.resolve("db")], "blue"));
+      await giveToBlue();
       assert.deepEqual(teamsOfSetAside(), [`m1 ${team}`]);
     });
 

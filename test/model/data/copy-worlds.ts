@@ -278,7 +278,7 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
       noteReplaced(
         stage.tx,
         { nodeId, volume: replaced },
-        { teamId: "blue", formerServices: [] },
+        { teamId: "blue", formerUsers: { services: [] } },
         () => "replaced",
       );
     },
