@@ -57,6 +57,14 @@ export function seesWholeSwarm({ label, team, mustChooseTeam }: Person): boolean
   return label === "" && !team && !mustChooseTeam;
 }
 
+/**
+ * Whether `person` has logged in through the identity provider. It does not tell the swarm when it removes somebody, so
+ * such a person gets no token that outlasts their session.
+ */
+export function isFromProvider({ accessToken }: Person): boolean {
+  return Boolean(accessToken?.spec?.providerId);
+}
+
 /** Whether `person` is an admin whom no team or label limits. */
 export function isWholeAdmin(person: Person): boolean {
   return person.role === "admin" && seesWholeSwarm(person);

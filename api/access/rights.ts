@@ -1,7 +1,7 @@
 import { ENGINE_ROUTES } from "../../contract/routes/docker.ts";
 import { ADMIN, type About, type Right } from "../../contract/routes/route.ts";
-import { matcherOf, OWN_ROUTES } from "../../contract/routes/table.ts";
-import { hasRole, type Person } from "./person.ts";
+import { matcherOf, OWN_ROUTES, type OwnRouteKey } from "../../contract/routes/table.ts";
+import { hasRole, isFromProvider, type Person } from "./person.ts";
 
 /** Whether such requests concern more than the label of `person` can restrict. */
 export function exceedsLabel({ label, team }: Person, about: About): boolean {
@@ -21,8 +21,9 @@ export function allows(person: Person, right: Right): boolean {
 
 /** The routes that a person may use, for some objects at least. */
 export function routesOf(person: Person): readonly string[] {
+  const barred = isFromProvider(person) && ("POST /skep/v1/tokens" satisfies OwnRouteKey);
   return Object.entries(OWN_ROUTES).flatMap(([key, { right }]) =>
-    allows(person, right) ? [key] : [],
+    allows(person, right) && key !== barred ? [key] : [],
   );
 }
 

@@ -1,14 +1,15 @@
 /** Role bindings and tokens. */
 import type { NewAccessToken } from "../../contract/api/access-types.ts";
 import { tokenText } from "../../contract/token-text.ts";
+import { NO_PROVIDER_TOKENS } from "../../contract/views/roles.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { subjectsOf } from "../../model/access.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type { CreateAccessTokenRequest, RoleGrant, TokenCreator } from "../../proto/generated.ts";
-import type { Person } from "../access/person.ts";
+import { isFromProvider, type Person } from "../access/person.ts";
 import { issueToken } from "../access/tokens.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { badRequest } from "../request-error.ts";
+import { badRequest, forbidden } from "../request-error.ts";
 import { empty, json, list, type Handlers, type Reply } from "../route.ts";
 import { accessTokenJson, bindingJson } from "../translate/access.ts";
 
@@ -70,6 +71,7 @@ export const accessRoutes = {
   },
 
   "POST /skep/v1/tokens": async (request, { body }) => {
+    if (isFromProvider(request.person)) throw forbidden(NO_PROVIDER_TOKENS);
     const spec = make("AccessTokenSpec", {
       user: body.Name,
       grant: { role: body.Role, team: body.Team },

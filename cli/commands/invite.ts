@@ -6,6 +6,8 @@ import {
   type InviteRequest,
 } from "../../client/access/invite-plan.ts";
 import { send, type Api } from "../../client/api.ts";
+import type { OwnRouteKey } from "../../contract/routes/table.ts";
+import { NO_PROVIDER_TOKENS } from "../../contract/views/roles.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
 import { dashboardOf } from "../../contract/token-text.ts";
 import type { AccessPort } from "../../contract/api/access-types.ts";
@@ -165,6 +167,8 @@ async function runInvite(
   const caller = await send(api, "GET /skep/v1/whoami");
   if (caller.Role !== "admin" || caller.Team)
     throw new SwarmError("denied", "only an admin who acts for no team may invite");
+  if (flags.ci && !caller.Allowed.includes("POST /skep/v1/tokens" satisfies OwnRouteKey))
+    throw new SwarmError("denied", NO_PROVIDER_TOKENS);
   const request = { name, project, team, role, isProgram: flags.ci === true };
   const facts = await readInviteFacts(api, project);
   if (port !== undefined && port !== (facts.port.Port ?? port))

@@ -398,7 +398,7 @@ export const SKEP_ROUTES = {
     ADMIN,
     "dashboard",
   ),
-  /** createToken: Creates a token for a program. Only this response contains it. */
+  /** createToken: Creates a token for a program. Only this response contains it. It is refused for a login through the identity provider. */
   "POST /skep/v1/tokens": route<Post<Access.TokenRequest, Access.NewAccessToken>>(
     ADMIN,
     "dashboard",

@@ -2,6 +2,11 @@
 import type { Grant, RoleBinding } from "../api/access-types.ts";
 import type { Role } from "../routes/route.ts";
 
+/** Why an admin who has logged in through the identity provider cannot create a program's token. */
+export const NO_PROVIDER_TOKENS: string =
+  "a login through the identity provider cannot create a program's token, which would outlast your account there: " +
+  'create it in a shell on a manager, or log in with an invitation from "swarm access invite NAME --role admin"';
+
 /**
  * The role in `team` of somebody with `grants` who is invited there without one. They keep the role that holds there, and
  * a viewer of other teams stays a viewer.

@@ -5,9 +5,11 @@ import { tellingEndedTokens } from "../../client/access/ended-tokens.ts";
 import { callTo, send, type Api } from "../../client/api.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { RoleBinding } from "../../contract/api/access-types.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { make } from "../../proto/codec.ts";
 import { TokenPurpose, type AccessTokenSpec } from "../../proto/generated.ts";
 import { errorWith } from "../assert-error.ts";
+import { assertEnding, runSwarm } from "../cli/harness.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 describe("tokens and role bindings in the store", () => {
@@ -134,6 +136,20 @@ describe("tokens and role bindings in the store", () => {
       await unbind({ group: "ops", all: true });
       await mustHaveEnded(bo);
       assert.equal(await who(cy), "ci admin *");
+    });
+
+    it("are refused before swarm invite changes anything for an admin of the identity provider", async () => {
+      const provider = make("IdentityProvider", { id: "idp" });
+      await swarm.cluster.store.update((tx) => tx.create("identityProvider", provider));
+      await bind({ User: "oidc:ada", Role: "admin" });
+      const ada = await login("a", { user: "oidc:ada", providerId: "idp" });
+      const Labels = { [STACK_LABEL]: "shop" };
+      const body = { Name: "shop_web", Labels, TaskTemplate: { ContainerSpec: { Image: "web" } } };
+      await send(swarm.admin, "POST /services/create", { body });
+      const words = "invite ci --ci --yes --project shop".split(" ");
+      const run = await runSwarm(words, undefined, { connect: async () => ada() });
+      assertEnding(run, { code: "denied", mentions: ["identity provider"] });
+      assert.equal(swarm.cluster.store.view.team.named("shop").size, 0);
     });
 
     it("never work if they were stored after their creator had lost the role", async () => {

@@ -28,6 +28,7 @@ const ACCOUNTS = {
   ada: { email: "ada@example.com", email_verified: true, groups: ["red", "blue", "chess"] },
   bob: { email: "ada@example.com", email_verified: false, groups: ["red"], roles: "blue" },
   carl: { groups: ["chess"] },
+  dana: { groups: ["owners"] },
 };
 const WHOAMI = "api/skep/v1/whoami";
 
@@ -302,6 +303,25 @@ describe("logging in to the dashboard", () => {
     await post("logout");
     assert.equal((await logIn(Token)).status, 401);
     assert.match((await (await withToken("vera")).post("invitation")).text, /not managed/);
+  });
+
+  it("gives a provider's admin no program token, which would outlast their removal there", async () => {
+    const binding = { Group: "owners", Role: "admin" } as const;
+    await send(admin, "POST /skep/v1/role-bindings", { body: binding });
+    const { post, who, path, Cookie } = await atProvider("dana");
+    const bearer = (text: string) => ({ Authorization: `Bearer ${text}` });
+    const invitation = (await post("invitation")).json.text;
+    const { Token } = (await ask("/skep/v1/login", {}, bearer(invitation))).json;
+    const body = { Name: "kept", Role: "admin" };
+    for (const { status, text } of [
+      await ask(`${path}api/skep/v1/tokens`, body, { Cookie }),
+      await ask("/skep/v1/tokens", body, bearer(Token)),
+    ]) {
+      assert.equal(status, 403, text);
+      assert.match(text, /identity provider.*swarm access invite NAME --role admin/);
+    }
+    const { Role, Allowed } = (await who()).json;
+    assert.deepEqual([Role, Allowed.includes("POST /skep/v1/tokens")], ["admin", false]);
   });
 
   it("checks the provider's settings, and never shows its secret", async () => {
