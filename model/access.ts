@@ -40,11 +40,10 @@ export function hasLostCreator(
   { roleBinding }: AccessView,
   lost?: RoleBinding,
 ): boolean {
-  const isAdmin = (subject: string): boolean =>
-    [...roleBinding.by("subject", subject)].some(
-      (one) => one !== lost && one.spec?.grant?.role === "admin",
-    );
-  return Boolean(creator?.subjects.length) && !creator?.subjects.some(isAdmin);
+  if (!creator?.hasBinding) return false;
+  return ![...roleBinding.by("subject", `user:${creator.user}`)].some(
+    (one) => one !== lost && one.spec?.grant?.role === "admin",
+  );
 }
 
 /** Whether a token, and each token or provider that it was derived from, exists and has not expired. */

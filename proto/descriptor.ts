@@ -160,10 +160,9 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1
         },
-        "subjects": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 2
+        "hasBinding": {
+         "type": "bool",
+         "id": 1901
         }
        }
       },

@@ -612,8 +612,8 @@ export interface AccessTokenSpec {
 /** The admin who has created a program's token, and so has seen its secret. */
 export interface TokenCreator {
   readonly user: string;
-  /** The subjects of the role bindings that applied to them. The token ends when none of these is an admin. Empty if their role came from a node's socket or access file. */
-  readonly subjects: readonly string[];
+  /** Whether their role came from a role binding, and not from a node's socket or access file. The token ends with that role. */
+  readonly hasBinding: boolean;
 }
 
 export interface AccessToken {

@@ -3,7 +3,6 @@ import type { NewAccessToken } from "../../contract/api/access-types.ts";
 import { tokenText } from "../../contract/token-text.ts";
 import { NO_PROVIDER_TOKENS } from "../../contract/views/roles.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { subjectsOf } from "../../model/access.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type { CreateAccessTokenRequest, RoleGrant, TokenCreator } from "../../proto/generated.ts";
 import { isFromProvider, type Person } from "../access/person.ts";
@@ -32,9 +31,9 @@ export async function newTokenJson(
 
 /** A program passes its own creator on. Otherwise an admin could keep access through a token that a token has created. */
 function creatorOf({ name, nodeLogin, accessToken }: Person): TokenCreator | null {
-  if (nodeLogin || !accessToken?.spec) return { user: name, subjects: [] };
+  if (nodeLogin || !accessToken?.spec) return { user: name, hasBinding: false };
   if (accessToken.spec.grant) return accessToken.creator;
-  return { user: name, subjects: subjectsOf(accessToken.spec) };
+  return { user: accessToken.spec.user, hasBinding: true };
 }
 
 async function bind(

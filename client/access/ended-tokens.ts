@@ -31,9 +31,7 @@ export async function tellingEndedTokens<T>(
   });
   // Admins who have taken their own role cannot look again.
   if (!after) {
-    const own = before.filter(
-      ({ CreatedBy }) => CreatedBy && (change.Group ?? CreatedBy === change.User),
-    );
+    const own = before.filter(({ CreatedBy }) => CreatedBy && CreatedBy === change.User);
     if (own.length > 0)
       tell(
         `These tokens end if their creator is no admin now: ${listOf(own)}. To check, an admin runs: swarm token ls`,

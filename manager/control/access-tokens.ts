@@ -139,13 +139,11 @@ function pruneTokens(tx: Transaction, nowMs: number): void {
   for (const one of ended.slice(0, PRUNED_MAX)) tx.remove("accessToken", one);
 }
 
-/** A user loses their logins and the program tokens that they created, also if a group still gives them a role. */
+/** A user loses their logins, also if a group still gives them a role. */
 function removeSubject(tx: Transaction, subject: string): void {
   const bindings = [...tx.view.roleBinding.by("subject", subject)];
-  const tokens = [...tx.view.accessToken.all()].filter(({ spec, creator }) =>
-    spec?.grant
-      ? subject.startsWith("user:") && creator?.subjects.includes(subject)
-      : `user:${spec?.user}` === subject,
+  const tokens = [...tx.view.accessToken.all()].filter(
+    ({ spec }) => !spec?.grant && `user:${spec?.user}` === subject,
   );
   if (bindings.length + tokens.length === 0)
     throw new SwarmError(

@@ -95,7 +95,7 @@ describe("tokens and role bindings in the store", () => {
       const body = { Name, Role: "admin" } as const;
       return swarm.clientWith((await send(api, "POST /skep/v1/tokens", { body })).Token);
     }
-    const unbind = (query: { user?: string; group?: string; all?: boolean }) =>
+    const unbind = (query: { user: string; all?: boolean }) =>
       send(swarm.admin, "DELETE /skep/v1/role-bindings", { query });
     const mustHaveEnded = (api: Api) => assert.rejects(who(api), { code: "unauthenticated" });
 
@@ -124,20 +124,6 @@ describe("tokens and role bindings in the store", () => {
         for (const one of others) assert.equal(await who(one), "ada admin *");
       });
 
-    it("end with the group that made their creator an admin, or with a revocation of that member", async () => {
-      await bind({ Group: "ops", Role: "admin" });
-      await bind({ User: "cy", Role: "admin" });
-      const of = async (user: string) =>
-        createdBy((await login(user, { user, groups: ["ops"] }))(), "ci");
-      const [ada, bo, cy] = [await of("ada"), await of("bo"), await of("cy")];
-      await unbind({ user: "ada", all: true });
-      await mustHaveEnded(ada);
-      assert.equal(await who(bo), "ci admin *");
-      await unbind({ group: "ops", all: true });
-      await mustHaveEnded(bo);
-      assert.equal(await who(cy), "ci admin *");
-    });
-
     it("are refused before swarm invite changes anything for an admin of the identity provider", async () => {
       const provider = make("IdentityProvider", { id: "idp" });
       await swarm.cluster.store.update((tx) => tx.create("identityProvider", provider));
@@ -154,7 +140,7 @@ describe("tokens and role bindings in the store", () => {
 
     it("never work if they were stored after their creator had lost the role", async () => {
       const spec = make("AccessTokenSpec", { user: "ci", grant: { role: "admin", team: "" } });
-      const creator = { user: "ada", subjects: ["user:ada"] };
+      const creator = { user: "ada", hasBinding: true };
       const fields = { id: "late", spec, creator, digest: digestOf("token", "skep_late") };
       const token = make("AccessToken", { ...fields, expiresAtMs: systemClock.now() + 60_000 });
       await swarm.cluster.store.update((tx) => tx.create("accessToken", token));
