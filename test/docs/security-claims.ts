@@ -21,6 +21,10 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ["test/api/access.long.test.ts", "see and change only objects with their label"],
     ["test/worker/data/load-image.test.ts", "gets no layer of an image that the team may not use"],
     [
+      "test/api/rights/image-digests.long.test.ts",
+      "reach no member of another team through any route that reads",
+    ],
+    [
       "test/api/rights/ownership.long.test.ts",
       "keep other teams out of their stack and their names, before anything is written",
     ],
