@@ -160,10 +160,9 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1
         },
-        "subjects": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 2
+        "hasBinding": {
+         "type": "bool",
+         "id": 1901
         }
        }
       },
@@ -6912,10 +6911,9 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1821
         },
-        "formerServices": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1831
+        "formerUsers": {
+         "type": "FormerUsers",
+         "id": 1900
         },
         "owner": {
          "type": "string",
@@ -6994,6 +6992,15 @@ export const descriptor = JSON.parse(`{
           "STATE_LEFT_BEHIND": 2,
           "STATE_INCOMING": 3
          }
+        }
+       }
+      },
+      "FormerUsers": {
+       "fields": {
+        "services": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
         }
        }
       },

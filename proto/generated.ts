@@ -612,8 +612,8 @@ export interface AccessTokenSpec {
 /** The admin who has created a program's token, and so has seen its secret. */
 export interface TokenCreator {
   readonly user: string;
-  /** The subjects of the role bindings that applied to them. The token ends when none of these is an admin. Empty if their role came from a node's socket or access file. */
-  readonly subjects: readonly string[];
+  /** Whether their role came from a role binding, and not from a node's socket or access file. The token ends with that role. */
+  readonly hasBinding: boolean;
 }
 
 export interface AccessToken {
@@ -3309,8 +3309,8 @@ export interface VolumeCopy {
   readonly unstartedReplicas: readonly string[];
   /** The image volumes that its replicas had at their last start on it. Any files of it that those cover were hidden already. */
   readonly imageVolumesBeside: readonly string[];
-  /** For a volume `NAME.skep-replaced-TIME` of a team: the services whose data it was when it was set aside. */
-  readonly formerServices: readonly string[];
+  /** For a volume `NAME.skep-replaced-TIME` of a team. Null = not known, because a manager with 0.6.0 could not store it. */
+  readonly formerUsers: FormerUsers | null;
   /** The stack, or otherwise the service, that used it first. */
   readonly owner: string;
   /** Lineage id, shared by all copies and backups derived from the same data. An empty new volume gets a new one. */
@@ -3343,6 +3343,12 @@ export interface VolumeCopy {
   readonly generation: number;
   /** The record or the disk is known to have gone back. If the copy is missing, its replicas wait whatever the policy says. */
   readonly hasGoneBack: boolean;
+}
+
+/** Whose data a volume had when a move or restore set that data aside. */
+export interface FormerUsers {
+  /** Empty if it was no service's. */
+  readonly services: readonly string[];
 }
 
 /** A mount that somebody below admin has added. It must not lead to a directory or device of the node. */
@@ -6842,6 +6848,7 @@ export interface Messages {
   DirectoryUse: DirectoryUse;
   ReplicaDirectory: ReplicaDirectory;
   VolumeCopy: VolumeCopy;
+  FormerUsers: FormerUsers;
   MountGuard: MountGuard;
   VolumeAccess: VolumeAccess;
   Network: Network;

@@ -5,9 +5,11 @@ import { tellingEndedTokens } from "../../client/access/ended-tokens.ts";
 import { callTo, send, type Api } from "../../client/api.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { RoleBinding } from "../../contract/api/access-types.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { make } from "../../proto/codec.ts";
 import { TokenPurpose, type AccessTokenSpec } from "../../proto/generated.ts";
 import { errorWith } from "../assert-error.ts";
+import { assertEnding, runSwarm } from "../cli/harness.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 describe("tokens and role bindings in the store", () => {
@@ -93,7 +95,7 @@ describe("tokens and role bindings in the store", () => {
       const body = { Name, Role: "admin" } as const;
       return swarm.clientWith((await send(api, "POST /skep/v1/tokens", { body })).Token);
     }
-    const unbind = (query: { user?: string; group?: string; all?: boolean }) =>
+    const unbind = (query: { user: string; all?: boolean }) =>
       send(swarm.admin, "DELETE /skep/v1/role-bindings", { query });
     const mustHaveEnded = (api: Api) => assert.rejects(who(api), { code: "unauthenticated" });
 
@@ -122,23 +124,23 @@ describe("tokens and role bindings in the store", () => {
         for (const one of others) assert.equal(await who(one), "ada admin *");
       });
 
-    it("end with the group that made their creator an admin, or with a revocation of that member", async () => {
-      await bind({ Group: "ops", Role: "admin" });
-      await bind({ User: "cy", Role: "admin" });
-      const of = async (user: string) =>
-        createdBy((await login(user, { user, groups: ["ops"] }))(), "ci");
-      const [ada, bo, cy] = [await of("ada"), await of("bo"), await of("cy")];
-      await unbind({ user: "ada", all: true });
-      await mustHaveEnded(ada);
-      assert.equal(await who(bo), "ci admin *");
-      await unbind({ group: "ops", all: true });
-      await mustHaveEnded(bo);
-      assert.equal(await who(cy), "ci admin *");
+    it("are refused before swarm invite changes anything for an admin of the identity provider", async () => {
+      const provider = make("IdentityProvider", { id: "idp" });
+      await swarm.cluster.store.update((tx) => tx.create("identityProvider", provider));
+      await bind({ User: "oidc:ada", Role: "admin" });
+      const ada = await login("a", { user: "oidc:ada", providerId: "idp" });
+      const Labels = { [STACK_LABEL]: "shop" };
+      const body = { Name: "shop_web", Labels, TaskTemplate: { ContainerSpec: { Image: "web" } } };
+      await send(swarm.admin, "POST /services/create", { body });
+      const words = "invite ci --ci --yes --project shop".split(" ");
+      const run = await runSwarm(words, undefined, { connect: async () => ada() });
+      assertEnding(run, { code: "denied", mentions: ["identity provider"] });
+      assert.equal(swarm.cluster.store.view.team.named("shop").size, 0);
     });
 
     it("never work if they were stored after their creator had lost the role", async () => {
       const spec = make("AccessTokenSpec", { user: "ci", grant: { role: "admin", team: "" } });
-      const creator = { user: "ada", subjects: ["user:ada"] };
+      const creator = { user: "ada", hasBinding: true };
       const fields = { id: "late", spec, creator, digest: digestOf("token", "skep_late") };
       const token = make("AccessToken", { ...fields, expiresAtMs: systemClock.now() + 60_000 });
       await swarm.cluster.store.update((tx) => tx.create("accessToken", token));
