@@ -1,6 +1,7 @@
 /** Carries out the retirement of a node. Each step looks at the swarm first, so any of them can be repeated. */
 import { send, type Api } from "../../client/api.ts";
 import { setAvailability } from "../../client/calls/availability.ts";
+import { readNodeData } from "../../client/calls/node-data.ts";
 import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import {
   listCountedServices,
@@ -22,6 +23,7 @@ import { runMove } from "./move.ts";
 /** How long the node's tasks may take to stop, and then to run elsewhere. */
 const DRAIN_LIMIT_MS = 15 * 60_000;
 const POLL_MS = 500;
+const REMOVAL_ATTEMPTS_MAX = 5;
 
 export interface Retirement {
   readonly api: Api;
@@ -132,7 +134,23 @@ async function demote({ api, planned }: Retirement, context: Context): Promise<v
   });
 }
 
-async function remove(work: Retirement, context: Context): Promise<void> {
+/** The fingerprint of the node's recorded data. Managers of 0.6.0 have none. */
+async function readFingerprint(
+  { api, planned, givenUp }: Retirement,
+  context: Context,
+): Promise<string | undefined> {
+  let seen: string | undefined;
+  await until(context, async () => {
+    const { fingerprint, failure } = await readNodeData(api, planned.node.ID);
+    seen = fingerprint;
+    return failure === "" || givenUp.has("volumes") || `the node's volumes are unknown: ${failure}`;
+  });
+  return seen;
+}
+
+/** Checks the node, and removes it. The managers refuse with `changed-meanwhile` if its data has changed since the check began. */
+async function removeAsChecked(work: Retirement, context: Context): Promise<void> {
+  const seen = await readFingerprint(work, context);
   const { node, data } = await mustBeEmpty(work, context);
   const name = nodeName(node);
   if ("Moves" in data && node.Spec.Availability !== "drain")
@@ -142,7 +160,7 @@ async function remove(work: Retirement, context: Context): Promise<void> {
   if (!("Moves" in data))
     await send(work.api, "POST /skep/v1/nodes/evict", { body: { Nodes: [node.ID] } });
   await until(context, () =>
-    send(work.api, "DELETE /nodes/:id", { id: node.ID, query: { force: 1 } }).then(
+    send(work.api, "DELETE /nodes/:id", { id: node.ID, query: { force: 1, seen } }).then(
       () => true,
       (error: unknown) => {
         // An attempt whose answer was lost has removed it.
@@ -152,6 +170,16 @@ async function remove(work: Retirement, context: Context): Promise<void> {
       },
     ),
   );
+}
+
+/** Not every change of the node's data is an obstacle, so a refusal leads to another check. */
+async function remove(work: Retirement, context: Context): Promise<void> {
+  for (let attempt = 1; ; attempt++)
+    try {
+      return await removeAsChecked(work, context);
+    } catch (error) {
+      if (attempt === REMOVAL_ATTEMPTS_MAX || !hasReason(error, "changed-meanwhile")) throw error;
+    }
 }
 
 export async function retire(work: Retirement, context: Context): Promise<void> {

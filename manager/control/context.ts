@@ -76,8 +76,8 @@ export interface ControlModules extends Pick<BaseModules, "clock" | "random"> {
   ) => Promise<readonly string[]> | undefined;
   /** The leader's `DataWork.releaseBackups`; undefined on other managers. @default this manager is not leader */
   readonly releaseBackups?: (nodeId: string, signal: AbortSignal) => Promise<void> | undefined;
-  /** The recorded volumes of a node, as a listing has them. @default there are none */
-  readonly recordsOn?: (nodeId: string) => readonly NodeVolume[];
+  /** The recorded volumes of a node, as a listing has them. */
+  readonly recordsOn: (nodeId: string) => readonly NodeVolume[];
 }
 
 /** A method of the control API, as a function of the modules. */

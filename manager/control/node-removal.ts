@@ -54,7 +54,7 @@ function checkRemovable(
       details: { reason: "node-not-down" },
     });
   mustHaveNoWriter(store.view, node, ref);
-  if (seen !== "" && dataFingerprint(recordsOn?.(node.id) ?? []) !== seen)
+  if (seen !== "" && dataFingerprint(recordsOn(node.id)) !== seen)
     throw failedPrecondition(
       `node ${ref} was not removed, because its data has changed since you looked at it. Look at it again first`,
       { details: { reason: "changed-meanwhile", kind: "node", name: ref } },

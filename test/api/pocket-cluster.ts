@@ -8,6 +8,7 @@ import { systemRandom } from "../../lib/random.ts";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
 import { bootstrapObjects, createObjects } from "../../manager/control/bootstrap.ts";
 import { openControl } from "../../manager/control/control.ts";
+import { recordsOn } from "../../manager/volumes/records/removal.ts";
 import type { OpenAuthority } from "../../manager/sites/authority.ts";
 import { runIntents } from "../../manager/stacks/intents.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
@@ -73,6 +74,7 @@ export class PocketCluster {
     };
     this.control = openControl({
       store: this.store,
+      recordsOn: (id) => recordsOn(this.store.view, id),
       raft: {
         status: () => ({ ...this.#raft.status(), members: [member] }),
         readBarrier: () => Promise.resolve(0),

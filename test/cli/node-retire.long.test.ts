@@ -315,6 +315,21 @@ describe("swarm node retire, with real swarmds", () => {
     assert.equal(await nodes(), "m2 manager active");
   });
 
+  it("does not remove a node whose data arrives after the last check", async () => {
+    await join("w8", "Worker");
+    let arrived: Promise<unknown> | undefined;
+    const arrive = async (): Promise<void> => {
+      await swarm("node update --availability active w8");
+      await create("last", ["node.hostname==w8"]);
+      await swarm("volume ls");
+    };
+    const world = watching(({ method }) => method === "DELETE" && (arrived ??= arrive()));
+    assert.match(await swarm("node retire --yes w8", 1, world), /w8 was not removed.*\n.*last/);
+    assert.equal(await nodes(), "m2 manager active, w8 worker active");
+    await swarm("service rm last");
+    await swarm("node rm --force w8");
+  });
+
   it("is like node rm, which stops at data that arrives after its question, or else names that data", async () => {
     await join("w9", "Worker");
     const arriving = (name: string): World => {

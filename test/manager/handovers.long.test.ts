@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
 import { openControl } from "../../manager/control/control.ts";
+import { recordsOn } from "../../manager/volumes/records/removal.ts";
 import { OverlayMapLogs } from "../../manager/dispatcher/networks/overlay-map-logs.ts";
 import { runHandovers } from "../../manager/handovers.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
@@ -85,7 +86,7 @@ for (const [kind, at] of [
         status: () => ({ ...harness.raft.status(), members: [] }),
         readBarrier: () => Promise.resolve(0),
       };
-      api = openControl({ store, clock, random, raft });
+      api = openControl({ store, clock, random, raft, recordsOn: (id) => recordsOn(store.view, id) });
       await store.update((tx) => {
         const named = (name: string) => make("Annotations", { name });
         const driver = make("Driver", { name: "overlay" });

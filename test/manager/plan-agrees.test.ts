@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { openControl } from "../../manager/control/control.ts";
+import { recordsOn } from "../../manager/volumes/records/removal.ts";
 import { runGlobal, runReplicated } from "../../manager/orchestrator/service-modes.ts";
 import { upToDate } from "../../model/up-to-date.ts";
 import { runScheduler } from "../../manager/scheduler/scheduler.ts";
@@ -82,7 +83,7 @@ describe("the forecast of an update", () => {
       readBarrier: () => Promise.resolve(0),
     };
     const { store, clock, random } = cluster;
-    api = openControl({ store, clock, random, raft });
+    api = openControl({ store, clock, random, raft, recordsOn: (id) => recordsOn(store.view, id) });
   });
   afterEach(() => cluster.stop());
 

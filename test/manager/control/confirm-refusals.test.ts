@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { systemClock } from "../../../lib/clock.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { openControl } from "../../../manager/control/control.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
 import { Store } from "../../../manager/store/store.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make } from "../../../proto/codec.ts";
@@ -46,6 +47,7 @@ describe("control: a leader that lags in applying commits", () => {
     leader = openControl({
       ...modules,
       store: own,
+      recordsOn: (id) => recordsOn(own.view, id),
       raft: { status: () => raft.status(), readBarrier },
     });
   });

@@ -4,6 +4,7 @@ import { isSwarmError, type ErrorCode } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import type { ControlModules } from "../../../manager/control/context.ts";
 import { openControl } from "../../../manager/control/control.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
 import type { Kind, Objects } from "../../../manager/store/schema.ts";
 import { Store } from "../../../manager/store/store.ts";
 import type { Call } from "../../../proto/call.ts";
@@ -34,6 +35,7 @@ export class ControlHarness {
     this.store.attach(this.raft);
     this.api = openControl({
       store: this.store,
+      recordsOn: (id) => recordsOn(this.store.view, id),
       raft: {
         status: (): RaftStatus => ({ ...this.raft.status(), members: this.members }),
         readBarrier: () => Promise.resolve(++this.barriers),

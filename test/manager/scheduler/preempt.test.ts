@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { openControl } from "../../../manager/control/control.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
 import { checkPriority } from "../../../manager/control/validate/priority.ts";
 import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
@@ -56,7 +57,7 @@ describe("preemption", () => {
     };
     const spec = { ...cluster.service(id).spec, ...change } as ServiceSpec;
     const caller = { nodeId: "n1", role: "manager", clusterId: "c1", addr: "" } as const;
-    return openControl({ store, clock, random, raft }).planService(
+    return openControl({ store, clock, random, raft, recordsOn: (id) => recordsOn(store.view, id) }).planService(
       { id, spec, checkOnly: false, imported: null },
       { signal: new AbortController().signal, caller },
     );

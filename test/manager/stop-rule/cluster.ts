@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { openControl } from "../../../manager/control/control.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
 import {
   isProven,
   rolledBackService,
@@ -71,7 +72,7 @@ export class RuleCluster {
     };
     this.harness = harness;
     this.fates = fates;
-    this.api = openControl({ store, clock, random, raft });
+    this.api = openControl({ store, clock, random, raft, recordsOn: (id) => recordsOn(store.view, id) });
   }
 
   static async open(nodes: number, policy: "wait" | "start-empty" = "start-empty") {

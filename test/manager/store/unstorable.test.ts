@@ -3,6 +3,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { openControl } from "../../../manager/control/control.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { unstorableFields } from "../../../manager/store/unstorable.ts";
 import { BASELINE_FIELDS } from "../../../proto/baseline-fields.ts";
@@ -165,6 +166,7 @@ describe("fields that an older manager cannot store", () => {
     await store.update((tx) => tx.create("service", aService("s1")));
     const control = openControl({
       store,
+      recordsOn: (id) => recordsOn(store.view, id),
       raft: { status: () => raft.status(), readBarrier: async () => 0 },
       clock: systemClock,
       random: new SeededRandom("control"),
