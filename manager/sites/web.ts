@@ -16,7 +16,7 @@ export const REDIRECTS_MAX = 10;
 
 export interface WebRequest {
   readonly url: URL;
-  /** Where the connection goes. The URL gives only the scheme, the name and the path. */
+  /** Where the connection goes. The URL gives only the scheme, the header `Host` and the path. */
   readonly address: string;
   readonly port: number;
   readonly method?: "POST";
@@ -87,7 +87,7 @@ export const systemWeb: Web = {
       port,
       method,
       path: url.pathname + url.search,
-      headers: { ...headers, Host: url.hostname, "User-Agent": USER_AGENT },
+      headers: { ...headers, Host: url.host, "User-Agent": USER_AGENT },
       servername: url.hostname,
       // The certificate is not verified: it may be a CDN's, a private CA's, or expired. An impostor gains no access to
       // a site's content: the key in the `Skep-Check` header authorizes only the site check.

@@ -106,6 +106,9 @@ describe("calls of the leader to real Caddy", function () {
     const app = await listen(
       http.createServer(({ url, headers }, response) => {
         if (url === "/insecure") response.writeHead(301, { Location: `http://${NAME}${url}` });
+        const canonical = `${NAME}:${caddy.ports.https}`;
+        if (url === "/port" && headers.host !== canonical)
+          response.writeHead(301, { Location: `https://${canonical}${url}` });
         if (url === "/away") response.writeHead(302, { Location: "/h2" });
         if (url?.endsWith("/picky")) response.writeHead(400);
         if (url === "/error") response.writeHead(502);
@@ -188,7 +191,7 @@ describe("calls of the leader to real Caddy", function () {
       routeTo(grpc, { protocol: HttpsProtocol.GRPC }, { path: "/grpc" }),
       routeTo(others["/tls"], { protocol: HttpsProtocol.HTTPS }, { path: "/named-tls" }),
       ...Object.entries(others).map(([path, port]) => routeTo(port, {}, { path })),
-      ...["/away", "/insecure", "/error", "/cookie", "/go", "/stream", ""].map((path) =>
+      ...["/away", "/port", "/insecure", "/error", "/cookie", "/go", "/stream", ""].map((path) =>
         routeTo(app, {}, { path }),
       ),
     ];
@@ -209,6 +212,10 @@ describe("calls of the leader to real Caddy", function () {
   it("find the loop behind a CDN that forwards plain HTTP, and that of an application", async () => {
     assert.deepEqual(await visit("", await cdn("http")), ["site-redirect-loop", true]);
     assert.deepEqual(await visit("/insecure"), ["site-redirect-loop", true]);
+  });
+
+  it("find no loop if an application redirects to the proxy's published port", async () => {
+    assert.deepEqual(await visit("/port", caddy.ports, true), WELL);
   });
 
   it("find a service that speaks only HTTP/2 or TLS, also without DNS", async () => {

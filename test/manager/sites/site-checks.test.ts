@@ -325,6 +325,18 @@ describe("the leader's visits of sites", () => {
     assert.deepEqual(states, ["ready", "ready", "ready", "warning,site-visitors-unknown"]);
   });
 
+  it("only warn if a trusted router changes the leader's port, since visitors may get through", async () => {
+    await setOptions({ allow: ["192.0.2.0/24"] });
+    addresses = ["198.51.100.1"];
+    page = ({ url }) => {
+      const kind = url.pathname === CHECK_PATH ? "answered" : "hidden";
+      const headers = { "skep-proxy": kind, "skep-peer": "10.0.0.254 1" };
+      return { ...OK, headers, localPort: 40_000 };
+    };
+    await lead();
+    assert.equal(shown(), "warning,site-visitors-unknown");
+  });
+
   it("find a balancer that the ranges admit, although the application answers with an error", async () => {
     await setOptions({ allow: ["192.0.2.0/24"] });
     page = ({ url }) =>
