@@ -2,13 +2,12 @@
  * Keeps sites from silently losing their protection: a password or an IP allowlist. A path inherits each kind that it
  * lacks from its parent paths. A protection ends only if a user explicitly ends it.
  */
-import { STACK_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
+import { STACK_LABEL } from "../contract/api/labels.ts";
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { shellWord } from "../lib/words.ts";
 import { make } from "../proto/codec.ts";
 import type {
-  FormerSites,
   Handover,
   Https,
   Service,
@@ -16,9 +15,16 @@ import type {
   Site,
   Stack,
 } from "../proto/generated.ts";
+import {
+  isProtected,
+  servedSites,
+  tooManyFormerSites,
+  type ServiceChanges as Changes,
+  type SiteRecords,
+} from "./former-sites.ts";
 import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
-import { removedServices, sitesOf } from "./sites.ts";
+import { sitesOf } from "./sites.ts";
 
 /** The kinds of protection, named like their site options. */
 const KINDS = ["password", "allow"] as const;
@@ -33,8 +39,6 @@ type ByUrl = ReadonlyMap<string, readonly Claim[]>;
 const has = (spec: ServiceSpec | null, kind: Kind): boolean => Boolean(spec?.https?.[kind].length);
 const valueOf = (spec: ServiceSpec | null, kind: Kind): string =>
   [spec?.https?.[kind]].flat().join(",");
-export const isProtected = (spec: ServiceSpec | null): boolean =>
-  KINDS.some((kind) => has(spec, kind));
 
 export const urlOf = ({ name, path }: Site): string => name + path;
 
@@ -65,44 +69,6 @@ function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): Se
 
 const hasSites = (spec: ServiceSpec | null): boolean => Boolean(spec?.https?.sites.length);
 
-/** How many removals of protected sites a stack remembers, or a service without a stack. A further one is refused. */
-export const FORMER_SITES_MAX = 100;
-
-/** Whether `later` has all sites of `earlier`, and so makes it obsolete. */
-function covers(later: FormerSites, earlier: FormerSites): boolean {
-  const urls = new Set(sitesOf(later.spec).map(urlOf));
-  return sitesOf(earlier.spec).every((site) => urls.has(urlOf(site)));
-}
-
-/** `Stack.former_sites` with those of the services that are `gone`. */
-export function formerSitesWith(stack: Stack, gone: readonly Service[]): readonly FormerSites[] {
-  const added = gone.flatMap(({ formerSites }) => formerSites);
-  const isObsolete = (old: FormerSites): boolean =>
-    added.some(
-      (one) =>
-        nameOf(one) === nameOf(old) && ownerOf(one.spec) === ownerOf(old.spec) && covers(one, old),
-    );
-  return [...stack.formerSites.filter((one) => !isObsolete(one)), ...added];
-}
-
-/** `Service.former_sites` once the service has the spec `next`. */
-export function formerSitesAfter(service: Service, next: ServiceSpec): readonly FormerSites[] {
-  const { spec, meta, formerSites } = service;
-  const kept = new Set(sitesOf(next).map(urlOf));
-  const sites = sitesOf(spec).filter((site) => site.port !== 0 && !kept.has(urlOf(site)));
-  if (sites.length === 0 || !isProtected(spec)) return formerSites;
-  const { password, allow } = spec?.https ?? {};
-  const labels = { [STACK_LABEL]: labelOf(spec, STACK_LABEL), [TEAM_LABEL]: ownerOf(spec) };
-  const latest = {
-    spec: make("ServiceSpec", {
-      annotations: { name: nameOf(service), labels },
-      https: make("Https", { sites, password, allow }),
-    }),
-    version: meta?.version?.index ?? 0,
-  };
-  return [...formerSites.filter((one) => !covers(latest, one)), latest];
-}
-
 /**
  * The fields that a rollback to `earlier` stores. Its sites keep the current protection. If `earlier` has no sites,
  * the protection is stored beside the spec: the user has not ended it, and will expect it when the site returns.
@@ -110,14 +76,13 @@ export function formerSitesAfter(service: Service, next: ServiceSpec): readonly 
 export function rollbackTo(
   earlier: ServiceSpec,
   service: Service,
-): Pick<Service, "endedProtection" | "formerSites"> & { readonly spec: ServiceSpec } {
+): Pick<Service, "endedProtection"> & { readonly spec: ServiceSpec } {
   const { spec, endedProtection } = service;
-  const formerSites = formerSitesAfter(service, earlier);
   if (hasSites(earlier))
-    return { spec: withProtectionOf(earlier, spec), endedProtection: null, formerSites };
+    return { spec: withProtectionOf(earlier, spec), endedProtection: null };
   const { sites, password, allow } = spec?.https ?? {};
   const ended = isProtected(spec) ? make("Https", { sites, password, allow }) : endedProtection;
-  return { spec: earlier, endedProtection: ended, formerSites };
+  return { spec: earlier, endedProtection: ended };
 }
 
 /** `Service.ended_protection` after an update to `spec`. */
@@ -170,7 +135,7 @@ function giveAgain(
   former: Pick<Claim, "spec">,
   lacking: readonly Kind[],
 ): string {
-  return `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf(former, `--https-option ${keyOf(next)}.`, "=", lacking)} to swarm up, or ${optionsOf(former, "--https-", " ", lacking)} to swarm service update`;
+  return `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf(former, `--https-option ${keyOf(next)}.`, "=", lacking)} to swarm up, or ${optionsOf(former, "--https-", " ", lacking)} to swarm service update or create`;
 }
 
 function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
@@ -182,14 +147,10 @@ function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
   );
 }
 
-interface Stored {
-  readonly service: {
-    get(id: string): Service | undefined;
-    all(): Iterable<Service>;
-    by(index: "site", key: string): Iterable<Service>;
-  };
+interface Stored extends SiteRecords {
+  readonly service: SiteRecords["service"] & { all(): Iterable<Service> };
   readonly handover: { all(): Iterable<Handover> };
-  readonly stack: { all(): Iterable<Stack> };
+  readonly stack: { get(name: string): Stack | undefined; all(): Iterable<Stack> };
 }
 
 /**
@@ -257,69 +218,34 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
   return undefined;
 }
 
-/** A site that another service has had, with that service's last version in the store. */
-interface FormerClaim extends Site {
-  readonly spec: ServiceSpec;
-  readonly version: number;
+/** The service that last had an address. */
+interface Holder {
+  readonly serviceId: string;
+  readonly spec: ServiceSpec | null;
+  /** Whether it has the address until this change. */
+  readonly isPresent: boolean;
 }
 
-/** The version of a claim that lasts until the change, and so is later than all others. */
-const UNTIL_NOW = Number.MAX_SAFE_INTEGER;
-
-/**
- * The services that had each URL before `next`, the latest first: the other services of the change, and then those
- * that were removed or gave the URL up. For a team's service, only that team's services count.
- */
-function formerClaims(
-  { service, stack }: Stored,
-  next: Service,
-  changes: Changes,
-): ReadonlyMap<string, readonly FormerClaim[]> {
-  const changed = [...changes.keys()].flatMap((id) => {
-    const spec = id === next.id ? null : service.get(id)?.spec;
-    return spec ? { spec, version: UNTIL_NOW } : [];
-  });
-  const owner = ownerOf(next.spec);
-  // What `next` itself gave up does not count, because an edit of a service may end its own protection.
-  const givenUp = [
-    ...[...service.all()].flatMap(({ spec, formerSites }) =>
-      formerSites.map((one) => ({ ...one, annotations: spec?.annotations })),
-    ),
-    ...[...stack.all()].flatMap(({ formerSites }) =>
-      formerSites.map((one) => ({ ...one, annotations: one.spec?.annotations })),
-    ),
-  ].flatMap(({ spec, version, annotations = null }) =>
-    spec && annotations?.name !== nameOf(next) ? { spec: { ...spec, annotations }, version } : [],
-  );
-  const binding = [...changed, ...removedServices(stack.all()), ...givenUp]
-    .filter(({ spec }) => owner === "" || ownerOf(spec) === owner)
-    .sort((a, b) => b.version - a.version);
-  return groupBy(
-    binding.flatMap((one) => sitesOf(one.spec).map((site) => ({ ...site, ...one }))),
-    urlOf,
-  );
-}
-
-function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): SwarmError {
+function takenOpen(site: Claim, last: Holder, lacking: readonly Kind[]): SwarmError {
   const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
   const stack = labelOf(last.spec, STACK_LABEL);
-  const origin =
-    last.version === UNTIL_NOW
-      ? `that it has at service ${nameOf(last)}. If it is to be open, first end that there, in a deployment of its own`
-      : `that it had ${stack === "" ? `at service ${nameOf(last)}` : `in stack ${stack}`}`;
-  // The caller may not be allowed to read a team's settings.
-  const advice =
-    ownerOf(last.spec) === ownerOf(site.spec)
-      ? giveAgain(site, last, lacking)
-      : "Set that with the site; you can end it afterwards";
+  // The caller may not be allowed to read another owner's settings, and a team may not know another owner's names.
+  const isOwn = ownerOf(last.spec) === ownerOf(site.spec);
+  let origin = `that it had ${stack === "" ? `at service ${nameOf(last)}` : `in stack ${stack}`}`;
+  if (last.isPresent)
+    origin = `that it has at service ${nameOf(last)}. If it is to be open, first end that there, in a deployment of its own`;
+  if (!isOwn && ownerOf(site.spec) !== "") origin = "that it had with another owner";
+  const advice = isOwn
+    ? giveAgain(site, last, lacking)
+    : "Set that with the site; you can end it afterwards";
   return failedPrecondition(
     `${urlOf(site)} of service ${nameOf(site)} would be without the ${labels} ${origin}. ${advice}`,
   );
 }
 
 /**
- * Refuses a new site of `next` that lacks the protection which it had at another service. That service may give the
- * site up in the same change, have done so earlier, or have been removed, as when a project's folder was renamed.
+ * Refuses a new site of `next` that lacks the protection of its address. The address has that from a service that gives
+ * it up in the same change, or else from its record in `former-sites.ts`.
  */
 function returnsElsewhere(
   stored: Stored,
@@ -328,73 +254,53 @@ function returnsElsewhere(
   plannedStack: string | undefined,
 ): SwarmError | undefined {
   // 1. Find the sites that are new to `next`. A site that another service keeps is refused elsewhere.
-  const urlsOf = (services: Iterable<Pick<Service, "spec">>): readonly string[] =>
-    claimsOf(services).map(urlOf);
   const untouchedAt = ({ name }: Site): readonly Service[] =>
     [...stored.service.by("site", name)].filter(({ id }) => !changes.has(id));
-  const { spec = null, previousSpec = null, specVersion } = stored.service.get(next.id) ?? {};
-  const had = urlsOf([{ spec }]);
+  const had = servedSites(stored.service.get(next.id)?.spec ?? null).map(urlOf);
   const added = claimsOf([next]).filter(
-    (site) => site.port !== 0 && ![...had, ...urlsOf(untouchedAt(site))].includes(urlOf(site)),
+    (site) =>
+      site.port !== 0 && ![...had, ...claimsOf(untouchedAt(site)).map(urlOf)].includes(urlOf(site)),
   );
   if (added.length === 0) return undefined;
   // 2. Find the service that last had each URL.
-  const claims = formerClaims(stored, next, changes);
+  const present = new Map(
+    [...changes.keys()].flatMap((serviceId) => {
+      const { spec = null } = stored.service.get(serviceId) ?? {};
+      return servedSites(spec).map((site) => [urlOf(site), { serviceId, spec, isPresent: true }] as const);
+    }),
+  );
+  const holderOf = ({ name }: Site, url: string): Holder | undefined => {
+    const former = stored.siteCertificate.get(name)?.formerSites.find(({ path }) => name + path === url);
+    return present.get(url) ?? (former && { ...former, isPresent: false });
+  };
+  // A service may end its own protection. That includes one that is created again, if the planner knows the protection
+  // from the stack's record: it passes that on, unless the user has ended it.
+  const remembered = stored.stack.get(plannedStack ?? "")?.removed ?? [];
+  const mayEnd = (last: Holder, kind: Kind): boolean =>
+    last.serviceId === next.id ||
+    (labelOf(last.spec, STACK_LABEL) === plannedStack &&
+      nameOf(last) === nameOf(next) &&
+      (last.isPresent ||
+        remembered.some((spec) => nameOf({ spec }) === nameOf(next) && has(spec, kind))));
   const written = [...changes.values()].flatMap((one) => one ?? []);
-  const previous = urlsOf([{ spec: previousSpec }]);
   for (const site of added) {
-    // Only one service has a URL at a time. If `next` had it until its last update, earlier holders have already been checked.
-    const checkedUntil = previous.includes(urlOf(site)) ? (specVersion?.index ?? 0) : 0;
     // 3. A path also had the protection of its parent paths. Parents that are still served pass on their current protection.
-    // A parent that `next` itself gives up does not count, because an edit of a service may end its own protection.
     const after = groupBy(claimsOf([...written, ...untouchedAt(site)]), urlOf);
-    const isGone = (url: string): boolean => !after.has(url) && !had.includes(url);
-    for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || isGone(one))) {
-      const [last] = claims.get(url) ?? [];
-      if (!last || (url === urlOf(site) && last.version < checkedUntil)) continue;
-      // The planner already gives a returning or recreated service its earlier protection, unless the user has ended it.
-      if (labelOf(last.spec, STACK_LABEL) === plannedStack && nameOf(last) === nameOf(next))
-        continue;
+    for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || !after.has(one))) {
+      const last = holderOf(site, url);
+      if (!last) continue;
       // 4. Any protection of the service's own is accepted. An inherited one is accepted only if it equals the earlier one.
       const isKept = (kind: Kind): boolean =>
         has(next.spec, kind) ||
         valueOf(protectorOf(site, after, kind)?.spec ?? null, kind) === valueOf(last.spec, kind);
-      const lacking = KINDS.filter((kind) => has(last.spec, kind) && !isKept(kind));
+      const lacking = KINDS.filter(
+        (kind) => has(last.spec, kind) && !isKept(kind) && !mayEnd(last, kind),
+      );
       if (lacking.length > 0) return takenOpen(site, last, lacking);
     }
   }
   return undefined;
 }
-
-/**
- * Refuses to give up a protected site that could not be remembered. The count includes the stack's record and all its
- * services, so that their removal always fits into the record.
- */
-function remembersTooMuch(
-  { service, stack }: Stored,
-  next: Service,
-  changes: Changes,
-): SwarmError | undefined {
-  const stackOf = ({ spec }: Service): string => labelOf(spec, STACK_LABEL);
-  const [name, stored] = [stackOf(next), service.get(next.id)];
-  const before = stored && stackOf(stored) === name ? stored.formerSites.length : 0;
-  if (next.formerSites.length <= before) return undefined;
-  const holders = [
-    ...[...stack.all()].filter(({ id }) => id === name),
-    ...[...service.all()]
-      .map((one) => changes.get(one.id) ?? one)
-      .filter((one) => (name === "" ? one.id === next.id : stackOf(one) === name)),
-  ];
-  if (holders.flatMap(({ formerSites }) => formerSites).length <= FORMER_SITES_MAX)
-    return undefined;
-  return failedPrecondition(
-    `${name === "" ? `service ${nameOf(next)}` : `stack ${name}`} can remember only ${FORMER_SITES_MAX} changes that gave up protected sites, and another service could get a further one without its protection. ` +
-      `If you accept that, stop ${nameOf(next)}, end its password and ranges, and give them again with the new sites`,
-  );
-}
-
-/** The new services by id; null for one that is removed. */
-type Changes = ReadonlyMap<string, Service | null>;
 
 /** The error for a change after which a site lacks a protection that it has inherited; undefined if none does. */
 function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefined {
@@ -451,10 +357,8 @@ export function lostProtection(
   const [open] = [...changes.values()].flatMap(
     (next) =>
       (next &&
-        (returnsOpen(stored, next, changes) ??
-          returnsElsewhere(stored, next, changes, plannedStack) ??
-          remembersTooMuch(stored, next, changes))) ??
+        (returnsOpen(stored, next, changes) ?? returnsElsewhere(stored, next, changes, plannedStack))) ??
       [],
   );
-  return open;
+  return open ?? tooManyFormerSites(stored, changes);
 }

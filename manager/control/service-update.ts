@@ -22,7 +22,7 @@ import { ownerOf, withLabel } from "../../model/owner.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { withoutStop, withStopOf } from "../../model/stopped.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
-import { endedProtectionAfter, formerSitesAfter, rollbackTo } from "../../model/site-protection.ts";
+import { endedProtectionAfter, rollbackTo } from "../../model/site-protection.ts";
 import { differsOnlyInStop, withChangeNoted, withStopNoted } from "./stop-and-start.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */
@@ -163,7 +163,6 @@ export function updatedService(
     specVersion: make("Version", { index: versionOf(service) }),
     loadScale,
     endedProtection: endedProtectionAfter(service, spec),
-    formerSites: formerSitesAfter(service, spec),
     // The previous spec gets the new team label, so that a rollback does not change the owner.
     previousSpec: previous && withLabel(withoutStop(previous), TEAM_LABEL, ownerOf(spec)),
     ...(options.isProven && { previousSpecVersion: service.specVersion }),

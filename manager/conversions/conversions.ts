@@ -3,6 +3,7 @@ import type { Conversion } from "./conversion.ts";
 import { defaultBackups } from "./default-backups.ts";
 import { addNoneNetwork } from "./none-network.ts";
 import { previousOrigins } from "./previous-origins.ts";
+import { removedSites } from "./removed-sites.ts";
 import { stackConfigs } from "./stack-configs.ts";
 
 /** In the order in which they run. */
@@ -13,4 +14,5 @@ export const CONVERSIONS: readonly Conversion[] = [
   previousOrigins,
   defaultBackups,
   addNoneNetwork,
+  removedSites,
 ];

@@ -251,7 +251,7 @@ class Certificates implements Controller {
 
   /**
    * Removes the records of unused names once they have expired. Until then they stay, so that redeploying a stack
-   * orders nothing and keeps the back-off.
+   * orders nothing and keeps the back-off. The protection of former sites never expires.
    */
   async #forgetUnused(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
@@ -261,8 +261,13 @@ class Certificates implements Controller {
     await store.update((tx) => {
       const unused = [...tx.view.siteCertificate.all()].filter(({ id }) => isUnused(id));
       const endOf = (one: SiteCertificate): number => Math.max(one.expiresAtMs, one.retryAtMs);
-      for (const [at, record] of unused.toSorted((a, b) => endOf(b) - endOf(a)).entries())
-        if (at >= NAMES_MAX || endOf(record) < clock.now()) tx.remove("siteCertificate", record);
+      for (const [at, record] of unused.toSorted((a, b) => endOf(b) - endOf(a)).entries()) {
+        if (at < NAMES_MAX && endOf(record) >= clock.now()) continue;
+        const { id, meta, formerSites } = record;
+        const rest = make("SiteCertificate", { id, meta, formerSites });
+        if (formerSites.length === 0) tx.remove("siteCertificate", record);
+        else if (!isDeepStrictEqual(rest, record)) tx.update("siteCertificate", rest);
+      }
     }, signal);
   }
 }

@@ -1,8 +1,8 @@
-/** Removes the record of a removed stack once none of its volumes, backups and protected sites is left. */
+/** Removes the record of a removed stack once none of its volumes and backups is left. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { sleep } from "../../lib/clock.ts";
+import { hasUnrecordedSites } from "../../model/former-sites.ts";
 import { nameOf } from "../../model/owner.ts";
-import { isProtected } from "../../model/site-protection.ts";
 import type { Stack } from "../../proto/generated.ts";
 import { leavesData } from "../store/stack-data.ts";
 import { versionOf } from "../store/table.ts";
@@ -19,14 +19,12 @@ const LOOK_MS = 6 * 3_600_000;
  */
 export const KEPT_MS_MIN = 30 * 24 * 3_600_000;
 
-/** The most records that are kept only for a site's password or IP allowlist. The oldest are removed first. */
-export const PROTECTING_MAX = 1_000;
-
 function isAbandoned(view: StoreView, stack: Stack, nowMs: number): boolean {
   return (
     view.service.by("stack", stack.id).size === 0 &&
     nowMs - (stack.meta?.updatedAtMs ?? nowMs) >= KEPT_MS_MIN &&
-    !leavesData(view, stack)
+    !leavesData(view, stack) &&
+    !hasUnrecordedSites(stack)
   );
 }
 
@@ -41,15 +39,9 @@ export async function forgetStacks(
 ): Promise<void> {
   const { store, clock } = modules;
   isolation.release();
-  const old = [...store.view.stack.all()].filter((one) =>
+  const abandoned = [...store.view.stack.all()].filter((one) =>
     isolation.attempt(one.id, () => isAbandoned(store.view, one, clock.now())),
   );
-  // Without the record, a later deployment would bring the site back without its password or allowlist.
-  const protecting = old
-    .filter(({ removed, formerSites }) => removed.some(isProtected) || formerSites.length > 0)
-    .sort((a, b) => versionOf(b) - versionOf(a));
-  const kept = new Set(protecting.slice(0, PROTECTING_MAX));
-  const abandoned = old.filter((one) => !kept.has(one));
   if (abandoned.length === 0) return;
   const { backups, unasked } = await findBackups(modules, "", signal);
   // A node that does not answer may have backups.

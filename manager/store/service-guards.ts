@@ -4,6 +4,7 @@ import { rivalKeysOf } from "../../contract/database-files.ts";
 import { secondServers, type ServiceState } from "../../contract/second-server.ts";
 import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { databasesOf, serverSpecOf } from "../../model/data/database-servers.ts";
+import type { ServiceChanges as Changes } from "../../model/former-sites.ts";
 import { nameOf } from "../../model/owner.ts";
 import { lostProtection } from "../../model/site-protection.ts";
 import { sitesOf } from "../../model/sites.ts";
@@ -11,9 +12,6 @@ import { hasEnded, indexOf } from "../../model/task-state.ts";
 import type { Service } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
-
-/** The changed services by id; null for one that is removed. */
-type Changes = ReadonlyMap<string, Service | null>;
 
 export interface WriteKind {
   /** Whether the services get earlier specs. @default false */
@@ -119,7 +117,7 @@ export function refusalOfServices(
   return lost ?? secondServer(view, changes, isRollback) ?? missingDependency(view, changes);
 }
 
-function changesIn({ changes }: Transaction): Changes {
+export function changesIn({ changes }: Transaction): Changes {
   const services = new Map<string, Service | null>();
   for (const change of changes) {
     if (change.kind !== "service") continue;
@@ -141,10 +139,12 @@ export function checkServiceWrites(tx: Transaction, kind: WriteKind = {}): void 
 
 /**
  * The kinds of database and the sites whose services get other specs. Two transactions that have one in common must not be checked on the same state.
- * Nor may two requests be recorded on the same state, whose version is their ID.
+ * Nor may two requests be recorded on the same state, whose version is their ID. Nor may two create the record of one host name,
+ * since the second would be refused.
  */
 export function guardedKeysOf(tx: Transaction): readonly string[] {
-  return [...changesIn(tx)].flatMap(([id, service]) => {
+  const created = tx.changes.filter((one) => one.kind === "siteCertificate" && one.action === "create");
+  const ofServices = [...changesIn(tx)].flatMap(([id, service]) => {
     const stored = tx.view.service.get(id);
     if (service?.intent && service.intent.id !== stored?.intent?.id) return ["request"];
     const [spec = null, before = null] = [service?.spec, stored?.spec];
@@ -153,4 +153,5 @@ export function guardedKeysOf(tx: Transaction): readonly string[] {
     // Only the kind is common to a template and all the names that it may give.
     return [...new Set(databasesOf({ spec }).map(({ kind }) => kind)), ...sites];
   });
+  return [...ofServices, ...created.flatMap((one) => ("object" in one ? `site ${one.object.id}` : []))];
 }

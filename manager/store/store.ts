@@ -10,6 +10,7 @@ import type { CommittedEntry, RaftNode, RaftStatus, StateMachine } from "../../r
 import { askerOf, signalOf, teamOf, type Occasion } from "./asker.ts";
 import type { Refusal } from "./claims.ts";
 import { type Commit, CommitHistory } from "./history.ts";
+import { keepLeftBehind } from "./left-behind.ts";
 import type { Kind, Objects } from "./schema.ts";
 import { guardedKeysOf } from "./service-guards.ts";
 import { decodeSnapshot, diffEvents, encodeSnapshot } from "./snapshot.ts";
@@ -170,6 +171,7 @@ export class Store implements StateMachine {
       await this.#clock.turn();
       signalOf(occasion)?.throwIfAborted();
     }
+    keepLeftBehind(tx);
     this.#encode(tx, true, occasion);
     return step.value;
   }
@@ -265,6 +267,7 @@ export class Store implements StateMachine {
           throw new SwarmError("not-leader", "this manager is not the leader");
         }
         if (tx.size === 0) return step.value;
+        keepLeftBehind(tx);
         const keys = guardedKeysOf(tx);
         const earlier = keys.map((key) => this.#guarded.get(key)).find(Boolean);
         // The waiting writes continue in later microtasks, so they are proposed after this one.

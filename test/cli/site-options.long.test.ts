@@ -5,7 +5,11 @@ import { openLogNames } from "../../cli/logs/names.ts";
 import { serviceLines, type ServiceLine } from "../../cli/logs/service-lines.ts";
 import { send, type Api } from "../../client/api.ts";
 import { readService } from "../../client/calls/services.ts";
-import { FORMER_SITES_MAX } from "../../model/site-protection.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { silentLog } from "../../lib/log.ts";
+import { CONVERSIONS } from "../../manager/conversions/conversions.ts";
+import { Converter } from "../../manager/conversions/converter.ts";
+import { FORMER_SITES_MAX } from "../../model/former-sites.ts";
 import { make } from "../../proto/codec.ts";
 import { aTask } from "../fakes/objects.ts";
 import { serverCertificate } from "../fakes/certificates.ts";
@@ -70,22 +74,89 @@ describe("the options of a project's sites", function () {
       assert.doesNotMatch(await rig.labels(PASSWORD), /new_web=staff/);
     });
 
-  it("are never forgotten: a project that has given up too many sites has to end them first", async () => {
-    const moveTo = (name: string | number, status: number = 0) =>
-      rig.swarm(`service update -d --https s${name}.test:80 shop_web`, status);
-    await rig.up(web(), `${SITE} ${LOCK}`);
-    for (let at = 1; at <= FORMER_SITES_MAX; at++) await moveTo(at);
-    assert.match(await moveTo("x", 1), /stack shop can remember only 100 .* stop shop_web, end/);
-    await rig.swarm("stop shop_web");
-    await rig.swarm("service update -d --https-password= --https-allow= shop_web");
-    await rig.swarm("service update -d --https sx.test:80 --https-password staff shop_web");
-    assert.match(await rig.up(web(), `-p new ${SITE}`, 1), /had in stack shop/);
-    // The stack's record takes over the whole list, and counts towards the limit.
-    await rig.swarm("stack rm shop");
-    assert.match(await rig.up(web(), `-p new ${SITE}`, 1), /had in stack shop/);
-    await rig.up(web());
-    assert.match(await moveTo("y", 1), /can remember only/);
+  const create = (flags: string, status: number = 0) =>
+    rig.swarm(`service create -d --name loose ${flags} app:1`, status);
+
+  it("are demanded of a service without a stack that is created again, until they are ended", async () => {
+    await create("--https shop.test:80 --https-password staff");
+    await rig.swarm("service rm loose");
+    await create("--https shop.test/admin:80", 1);
+    const refusal = await create("--https shop.test:80", 1);
+    const [, advice] = /had at service loose.* or (.*) to swarm service/.exec(refusal) ?? [];
+    await create(`--https shop.test:80 ${advice}`);
+    await rig.swarm("service update -d --https-password= loose");
+    await rig.swarm("service rm loose");
+    await create("--https shop.test:80");
   });
+
+  it("are demanded of a service that its stack's record has forgotten", async () => {
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("stack rm shop");
+    const { store } = rig.cluster;
+    await store.update((tx) => tx.update("stack", { ...tx.view.stack.get("shop")!, removed: [] }));
+    assert.match(await rig.up(web(), SITE, 1), /had in stack shop/);
+    await store.update((tx) => tx.remove("stack", tx.view.stack.get("shop")!));
+    assert.match(await rig.up(web(), SITE, 1), /had in stack shop/);
+  });
+
+  it("are demanded of a team, which does not learn who had the site", async () => {
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("stack rm shop");
+    await rig.as("operator", "red");
+    await rig.swarm("team update red --domain shop.test");
+    const refusal = await create("--label skep.team=red --https shop.test:80", 1);
+    assertMentions(refusal, PASSWORD, "another owner");
+    assert.doesNotMatch(refusal, /stack shop|shop_web|staff|10\.0/);
+  });
+
+  it("are demanded for a site that 0.6.0 has removed, and stay ended afterwards", async () => {
+    const { store } = rig.cluster;
+    const convert = () =>
+      new Converter(CONVERSIONS, { store, clock: systemClock, log: silentLog }).convertAll(
+        new AbortController().signal,
+      );
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("stack rm shop");
+    await store.update((tx) => {
+      tx.update("stack", { ...tx.view.stack.get("shop")!, areSitesRecorded: false });
+      tx.remove("siteCertificate", tx.view.siteCertificate.get("shop.test")!);
+    });
+    await convert();
+    assert.match(await create("--https shop.test:80", 1), /had in stack shop/);
+    await create("--https shop.test:80 --https-password staff --https-allow 10.0.0.0/8");
+    await rig.swarm("service update -d --https-password= --https-allow= loose");
+    await rig.swarm("service rm loose");
+    await convert();
+    await create("--https shop.test:80");
+  });
+
+  for (const [limit, addressOf] of [
+    ["name", (at: number) => ["shop.test", `/${at}`] as const],
+    ["owner", (at: number) => [`s${at % 100}.test`, `/${at}`] as const],
+  ] as const)
+    it(`are never forgotten: beyond the limit for one ${limit}, they have to be ended first`, async () => {
+      const spec = make("ServiceSpec", { https: make("Https", { password: "staff" }) });
+      const addresses = Array.from({ length: FORMER_SITES_MAX[limit] - 1 }, (_, at) => addressOf(at));
+      await rig.cluster.store.update((tx) => {
+        for (const [id, own] of Map.groupBy(addresses, ([name]) => name)) {
+          const formerSites = own.map(([, path]) => make("FormerSite", { path, spec }));
+          tx.create("siteCertificate", make("SiteCertificate", { id, formerSites }));
+        }
+      });
+      await create("--https shop.test/a:80 --https-password staff");
+      await rig.swarm("service update -d --https shop.test/b:80 loose");
+      // A return to a remembered address frees its entry.
+      await rig.swarm("service update -d --https shop.test/a:80 loose");
+      for (const command of ["update -d --https shop.test/c:80", "rm"])
+        assert.match(
+          await rig.swarm(`service ${command} loose`, 1),
+          new RegExp(`only ${FORMER_SITES_MAX[limit]} former .* stop loose, end`),
+        );
+      await rig.swarm("stop loose");
+      await rig.swarm("service update -d --https-password= loose");
+      await rig.swarm("service rm loose");
+      await create("--https shop.test/b:80", 1);
+    });
 
   it("are demanded of a later service after a rollback to another name", async () => {
     await rig.up(web(), "--https web=other.test:80");

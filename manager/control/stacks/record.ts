@@ -19,7 +19,8 @@ import type {
   StackService,
   StackSpec,
 } from "../../../proto/generated.ts";
-import { formerSitesWith, rememberedSpec } from "../../../model/site-protection.ts";
+import { hasUnrecordedSites } from "../../../model/former-sites.ts";
+import { rememberedSpec } from "../../../model/site-protection.ts";
 import { withFailureKept, withRelease } from "../../../model/release-state.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -110,7 +111,7 @@ function withRemoved(
   stack: Stack,
   removed: readonly ServiceSpec[],
   gone: readonly Service[],
-): Pick<Stack, "removed" | "removedVersions" | "formerSites"> {
+): Pick<Stack, "removed" | "removedVersions" | "areSitesRecorded"> {
   const versions = new Map([
     ...Object.entries(stack.removedVersions),
     ...gone.map((one) => [nameOf(one), one.meta?.version?.index ?? 0] as const),
@@ -118,7 +119,7 @@ function withRemoved(
   const names = removed.map((spec) => nameOf({ spec }));
   return {
     removed,
-    formerSites: formerSitesWith(stack, gone),
+    areSitesRecorded: !hasUnrecordedSites(stack),
     removedVersions: Object.fromEntries(names.map((name) => [name, versions.get(name) ?? 0])),
   };
 }
@@ -292,7 +293,7 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: nu
     gone.some((one) => mayRemember(stored, one));
   const fields = withRemoved(before, removed, remembered);
   if (
-    removed.length + fields.formerSites.length === 0 &&
+    removed.length === 0 &&
     !hasNames &&
     !hasTeam &&
     (isLast || !stored)

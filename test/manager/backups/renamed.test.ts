@@ -3,13 +3,10 @@ import fs from "node:fs";
 import {
   forgetStacks,
   KEPT_MS_MIN,
-  PROTECTING_MAX,
 } from "../../../manager/stacks/forget-stacks.ts";
 import { CHANGE_GRACE_MS } from "../../../contract/kept-backups.ts";
 import { withLabel } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
-import type { Https } from "../../../proto/generated.ts";
-import type { Transaction } from "../../../manager/store/transaction.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 describe("the backups of a stack's service", () => {
@@ -120,23 +117,15 @@ describe("the backups of a stack's service", () => {
     assert.equal(await isKeptAfter(0), false);
   });
 
-  it("are not the only reason for a record: the latest protected sites keep theirs too", async () => {
-    const create = (id: string, https: Partial<Https>) => (tx: Transaction) => {
-      const removed = [make("ServiceSpec", { https: make("Https", https) })];
-      tx.create("stack", make("Stack", { id, spec: make("StackSpec"), removed }));
-    };
-    await world.store.update(create("oldest", { password: "staff" }));
+  it("are not the only reason for a record: protected sites that only it knows are one too", async () => {
+    const removed = [make("ServiceSpec", { https: make("Https", { password: "staff" }) })];
+    const stack = make("Stack", { spec: make("StackSpec"), removed });
     await world.store.update((tx) => {
-      create("open", {})(tx);
-      create("ranges", { allow: ["10.0.0.0/8"] })(tx);
-      for (let n = 1; n < PROTECTING_MAX; n++) create(`locked${n}`, { password: "staff" })(tx);
+      tx.create("stack", { ...stack, id: "old" });
+      tx.create("stack", { ...stack, id: "new", areSitesRecorded: true });
     });
     world.clock.set(KEPT_MS_MIN);
     await forgetStacks(world.modules, signal);
-    const ids = ["oldest", "open", "ranges", "locked1"];
-    assert.deepEqual(
-      ids.filter((id) => world.store.view.stack.get(id)),
-      ["ranges", "locked1"],
-    );
+    assert.deepEqual(["old", "new"].filter((id) => world.store.view.stack.get(id)), ["old"]);
   });
 });

@@ -387,6 +387,20 @@ describe("the certificates of sites", () => {
     await after(2 * DAY_MS, "it is gone", () => !record());
   });
 
+  it("leave the protection of a former site behind when they expire", async () => {
+    await setProxy({ spec: make("ProxySpec") });
+    await lead();
+    await eventually("it is issued", () => Boolean(record()?.chain));
+    await store.update((tx) => {
+      const web = tx.view.service.resolve("web");
+      const https = { ...web.spec!.https!, allow: ["10.0.0.0/8"] };
+      tx.update("service", { ...web, spec: { ...web.spec!, https } });
+    });
+    await store.update((tx) => tx.remove("service", tx.view.service.resolve("web")));
+    await after(91 * DAY_MS, "its key is gone", () => record()?.key === "");
+    assert.deepEqual(record()?.formerSites[0]?.spec?.https?.allow, ["10.0.0.0/8"]);
+  });
+
   for (const [acmeDirectory, port, code] of [
     ["https://ca.test", 80, "site-challenge-not-forwarded"],
     ["", 8080, "site-dns-wrong"],

@@ -128,13 +128,13 @@ describe("fields that an older manager cannot store", () => {
 
   it("do not keep a service from giving up a protected site", async () => {
     const { leader } = await openGroup([...BASELINE_FIELDS].join(" "), BASELINE_FIELDS);
-    const formerSites = [make("FormerSites", { version: 1 })];
-    await leader.update(
-      (tx) => tx.create("service", { ...aService("s1"), formerSites }),
-      undefined,
-      true,
-    );
-    assert.deepEqual(leader.view.service.get("s1")?.formerSites, []);
+    const sites = [make("Site", { name: "shop.test", port: 80 })];
+    const https = make("Https", { sites, allow: ["10.0.0.0/8"] });
+    const service = aService("s1");
+    await leader.update((tx) => tx.create("service", { ...service, spec: { ...service.spec!, https } }));
+    await leader.update((tx) => tx.remove("service", tx.view.service.get("s1")!), undefined, true);
+    assert.equal(leader.view.service.size, 0);
+    assert.deepEqual(leader.view.siteCertificate.get("shop.test")?.formerSites, []);
   });
 
   it("are still written once in use, so a downgraded manager must be upgraded again", async () => {
