@@ -12,6 +12,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { SharedRuns } from "../../lib/shared-runs.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Facts } from "../../manager/health/facts.ts";
+import { damageText } from "../../model/backup-damage.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type ListFilter, type ListTasksRequest } from "../../proto/generated.ts";
 import { listExceptions } from "../access/exceptions.ts";
@@ -225,6 +226,12 @@ async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Par
           dataOperationJson,
         ),
     ),
+    removedBackupDamage:
+      person.team || person.label
+        ? undefined
+        : await reads.get("damaged backups", "GET /skep/v1/volume-backups", async ({ call }) =>
+            damageText((await control().getCluster({ consistency }, call)).cluster?.damagedBackups ?? []),
+          ),
     // The repository is no concern of a team, whose own copies are in the next fact.
     offsite: person.team
       ? undefined

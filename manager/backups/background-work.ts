@@ -18,7 +18,8 @@ const BYTES_PER_MS = 1_000;
 
 /**
  * Whether an operation may read or write the service's backup sets. A restore that waits for a retry counts, since it
- * needs the same set again.
+ * needs the same set again. For a removed service, whose ID is empty, any service's operation counts, since that may
+ * have taken its name.
  */
 export function areInUse(view: StoreView, serviceId: string): boolean {
   return [...view.dataOperation.all()].some((one) =>
@@ -26,7 +27,7 @@ export function areInUse(view: StoreView, serviceId: string): boolean {
       ? !hasEnded(one)
       : one.phase === Phase.RUNNING &&
         one.kind !== "move" &&
-        [serviceId, ""].includes(one.serviceId),
+        (serviceId === "" || [serviceId, ""].includes(one.serviceId)),
   );
 }
 

@@ -1,6 +1,10 @@
-/** The only writer of `Service.backup_damage`, which lists damaged backups until they are repaired or deleted. */
+/**
+ * Lists damaged backups until they are repaired or deleted: in `Service.backup_damage`, or in `Cluster.damaged_backups`
+ * if their service was removed. The service ID of that list is empty.
+ */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { invalid, messageOf, type SwarmError } from "../../lib/errors.ts";
+import { DAMAGED_COPIES_MAX, damageText } from "../../model/backup-damage.ts";
 import { ownerOf } from "../../model/owner.ts";
 import type { DamagedCopy, Service, StoredBackup } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
@@ -12,47 +16,62 @@ import { madeAtMs } from "./retention.ts";
 import { ownNamesOf } from "./retention-state.ts";
 
 const TEXT_CHARS_MAX = 500;
-/** Limits the list. Further damaged incremental backups stay marked on their nodes, so a later listing records them. */
-const COPIES_MAX = 64;
 
 export function isCopyOf(copy: DamagedCopy, { id, nodeId }: StoredBackup): boolean {
   return copy.backupId === id && copy.nodeId === nodeId;
 }
 
-function write(tx: Transaction, service: Service, copies: readonly DamagedCopy[]): void {
-  const [first] = copies;
-  const more = copies.length > 1 ? ` (and ${copies.length - 1} more)` : "";
-  const obstacle = first?.obstacle
-    ? `It could not be repaired: ${first.obstacle}`
-    : "Its repair is pending";
+export function damagedCopiesOf(view: StoreView, serviceId: string): readonly DamagedCopy[] {
+  return serviceId === ""
+    ? [...view.cluster.all()].flatMap(({ damagedBackups }) => damagedBackups)
+    : (view.service.get(serviceId)?.backupDamage?.copies ?? []);
+}
+
+/** The service IDs of the lists that are not empty. */
+export function listsWithDamage(view: StoreView): readonly string[] {
+  const ids = [...view.service.all()].map(({ id }) => id);
+  return [...ids, ""].filter((id) => damagedCopiesOf(view, id).length > 0);
+}
+
+export function isKnownDamaged(view: StoreView, file: StoredBackup): boolean {
+  return listsWithDamage(view).some((id) =>
+    damagedCopiesOf(view, id).some((copy) => isCopyOf(copy, file)),
+  );
+}
+
+function write(tx: Transaction, serviceId: string, copies: readonly DamagedCopy[]): void {
+  if (serviceId === "") {
+    for (const cluster of tx.view.cluster.all())
+      tx.update("cluster", { ...cluster, damagedBackups: copies });
+    return;
+  }
+  const service = tx.view.service.resolve(serviceId);
   const backupAtMs = service.backupStatus?.madeAtMs ?? 0;
-  const backupDamage = first
-    ? { text: `${first.text}${more}. ${obstacle}`, backupAtMs, copies }
-    : null;
+  const backupDamage = copies.length > 0 ? { text: damageText(copies), backupAtMs, copies } : null;
   tx.update("service", { ...service, backupDamage });
 }
 
-/** The service that has yet to record the damage of `file`, and has room for it. */
-function recorderOf(view: StoreView, file: StoredBackup): Service | undefined {
-  const service = makerOf(view, file);
-  const known = service?.backupDamage?.copies ?? [];
-  const isNew = known.length < COPIES_MAX && !known.some((copy) => isCopyOf(copy, file));
-  return isNew ? service : undefined;
+/** The service ID of the list that has yet to record the damage of `file`, and has room for it. */
+function listFor(view: StoreView, file: StoredBackup): string | undefined {
+  if (isKnownDamaged(view, file)) return undefined;
+  const id = makerOf(view, file)?.id ?? "";
+  const max = DAMAGED_COPIES_MAX[id === "" ? "cluster" : "service"];
+  return damagedCopiesOf(view, id).length < max ? id : undefined;
 }
 
 function add(tx: Transaction, file: StoredBackup, damage: string): void {
-  const service = recorderOf(tx.view, file);
-  if (!service) return;
-  const known = service.backupDamage?.copies ?? [];
+  const serviceId = listFor(tx.view, file);
+  if (serviceId === undefined) return;
   const text = `${file.id} on ${file.hostname}: ${damage}`.slice(0, TEXT_CHARS_MAX);
-  write(tx, service, [...known, { backupId: file.id, nodeId: file.nodeId, text, obstacle: "" }]);
+  const copy = { backupId: file.id, nodeId: file.nodeId, text, obstacle: "" };
+  write(tx, serviceId, [...damagedCopiesOf(tx.view, serviceId), copy]);
 }
 
 /**
  * The service that made the backup, under any of its names. Undefined if the backup is from another team's removed
  * service of that name.
  */
-function makerOf(view: StoreView, file: StoredBackup): Service | undefined {
+export function makerOf(view: StoreView, file: StoredBackup): Service | undefined {
   const name = parseBackupId(file.id)?.service ?? "";
   const service = [...view.service.all()].find((one) => ownNamesOf(view, one).includes(name));
   const owner = ownerOf(service?.spec ?? null);
@@ -64,9 +83,8 @@ function makerOf(view: StoreView, file: StoredBackup): Service | undefined {
 }
 
 /**
- * Records in its service that `file` is damaged, and returns the error to throw. A failed write does not throw, because
- * the reader may still find a sound copy. Nothing is recorded for a removed service, or for an off-site copy, whose
- * repository has its own status.
+ * Records that `file` is damaged, and returns the error to throw. A failed write does not throw, because the reader may
+ * still find a sound copy. Nothing is recorded for an off-site copy, whose repository has its own status.
  */
 export async function noteDamage(
   file: StoredBackup,
@@ -103,7 +121,7 @@ export async function noteMarks(
 ): Promise<void> {
   try {
     for (const file of files)
-      if (file.damage !== "" && recorderOf(store.view, file))
+      if (file.damage !== "" && listFor(store.view, file) !== undefined)
         await store.update(
           (tx) => add(tx, file, file.damage),
           decidedBy("a damaged backup", signal),
@@ -125,13 +143,13 @@ export async function noteRepair(
   const noted = { ...copy, obstacle: obstacle.slice(0, TEXT_CHARS_MAX) };
   if (obstacle !== "" && noted.obstacle === copy.obstacle) return;
   const note = (tx: Transaction): void => {
-    const service = tx.view.service.get(serviceId);
-    if (!service?.backupDamage) return;
-    const copies = service.backupDamage.copies.flatMap((one) => {
+    const known = damagedCopiesOf(tx.view, serviceId);
+    if (known.length === 0) return;
+    const copies = known.flatMap((one) => {
       if (one.backupId !== copy.backupId || one.nodeId !== copy.nodeId) return one;
       return obstacle === "" ? [] : noted;
     });
-    write(tx, service, copies);
+    write(tx, serviceId, copies);
   };
   await store.update(note, decidedBy("the repair of a backup", signal));
 }
@@ -142,9 +160,8 @@ export async function forgetDamage(
   modules: DataModules,
   signal: AbortSignal,
 ): Promise<void> {
-  const services = [...modules.store.view.service.all()];
-  for (const { id, backupDamage } of services) {
-    const copy = backupDamage?.copies.find((one) => isCopyOf(one, file));
+  for (const id of listsWithDamage(modules.store.view)) {
+    const copy = damagedCopiesOf(modules.store.view, id).find((one) => isCopyOf(one, file));
     if (copy) await noteRepair(id, copy, "", modules, signal);
   }
 }

@@ -1,4 +1,4 @@
-/** The leader's loop that looks for damaged backups, and repairs those in `Service.backup_damage`. */
+/** The leader's loop that looks for damaged backups, and repairs those that `found-damage.ts` has recorded. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
@@ -7,14 +7,13 @@ import { shellWord } from "../../lib/words.ts";
 import {
   NodeState,
   type DamagedCopy,
-  type Service,
   type StoredBackup,
 } from "../../proto/generated.ts";
 import { withProgress } from "../node-work/client.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { findBackups, readCatalog, readFile, type Catalog } from "./catalog.ts";
-import { isCopyOf, noteRepair } from "./found-damage.ts";
+import { damagedCopiesOf, isCopyOf, isKnownDamaged, listsWithDamage, makerOf, noteRepair } from "./found-damage.ts";
 import { areInUse, unlessInUse } from "./background-work.ts";
 import { OFFSITE } from "./offsite/copies.ts";
 import { needsConversion } from "./old-backups.ts";
@@ -32,10 +31,9 @@ const LISTING_MS = { first: HOUR_MS, period: DAY_MS };
 /** The copies of `file` without known damage. Those of nodes come first, as in the catalog. */
 function sourcesFor(
   file: StoredBackup,
-  service: Service | undefined,
+  view: StoreView,
   catalog: Catalog,
 ): readonly StoredBackup[] {
-  const known = service?.backupDamage?.copies ?? [];
   return catalog.backups.filter(
     (one) =>
       one.id === file.id &&
@@ -43,7 +41,7 @@ function sourcesFor(
       (file.dataId === "" || one.dataId === file.dataId) &&
       one.damage === "" &&
       !one.isDamaged &&
-      !known.some((copy) => isCopyOf(copy, one)) &&
+      !isKnownDamaged(view, one) &&
       // A backup from 0.3.0, or one without an index entry, has no checksum and cannot be verified.
       !needsConversion(one),
   );
@@ -80,10 +78,12 @@ async function repairCopy(
     });
     if ((await failureOf(read, signal)) === "") return "";
   }
+  // A service that was created again decides which nodes may read its earlier backups.
+  const makerId = serviceId || (makerOf(store.view, damaged)?.id ?? "");
   const failures: string[] = [];
-  for (const source of sourcesFor(damaged, store.view.service.get(serviceId), catalog)) {
+  for (const source of sourcesFor(damaged, store.view, catalog)) {
     const repair = unlessInUse(set, modules, signal, (watched, client, commit) =>
-      repairFile({ serviceId, damaged, source, commit }, watched, client),
+      repairFile({ serviceId: makerId, damaged, source, commit }, watched, client),
     );
     const failure = await failureOf(repair, signal);
     const fields = { backup: damaged.id, nodeId: damaged.nodeId, source: source.nodeId };
@@ -107,15 +107,15 @@ async function repairCopy(
   );
 }
 
-/** Tries to repair each damaged backup of the service, and stores the results. */
+/** Tries to repair each damaged backup of the service, or of all removed ones if its ID is empty, and stores the results. */
 export async function repairBackups(
-  { id: serviceId, backupDamage }: Service,
+  serviceId: string,
   modules: DataModules,
   signal: AbortSignal,
 ): Promise<void> {
   // Repair the newest backups first: they are needed most, and an older incremental backup can then hard-link the files
   // of its repaired successor.
-  const copies = (backupDamage?.copies ?? []).toSorted((a, b) =>
+  const copies = damagedCopiesOf(modules.store.view, serviceId).toSorted((a, b) =>
     a.backupId < b.backupId ? 1 : -1,
   );
   const byName = Map.groupBy(copies, ({ backupId }) => parseBackupId(backupId)?.service ?? "");
@@ -135,10 +135,9 @@ export async function repairBackups(
  * resets the backoff.
  */
 function circumstancesOf(view: StoreView, serviceId: string): string {
-  const { backupDamage, backupStatus } = view.service.get(serviceId) ?? {};
   return JSON.stringify([
-    backupDamage?.copies.map(({ backupId, nodeId }) => [backupId, nodeId]),
-    backupStatus?.madeAtMs,
+    damagedCopiesOf(view, serviceId).map(({ backupId, nodeId }) => [backupId, nodeId]),
+    view.service.get(serviceId)?.backupStatus?.madeAtMs,
     [...view.node.all()].map(({ id, status }) => [id, status?.state === NodeState.READY]),
   ]);
 }
@@ -160,16 +159,16 @@ export async function runRepairs(modules: DataModules, signal: AbortSignal): Pro
       listAtMs = clock.monotonic() + LISTING_MS.period;
       await readCatalog(modules, "", signal);
     }
-    const due = [...store.view.service.all()].filter((one) => one.backupDamage?.copies.length);
-    for (const id of attempts.keys()) if (!due.some((one) => one.id === id)) attempts.delete(id);
-    for (const service of due.filter(({ id }) => !areInUse(store.view, id))) {
-      const circumstances = circumstancesOf(store.view, service.id);
-      const last = attempts.get(service.id);
+    const due = listsWithDamage(store.view);
+    for (const id of attempts.keys()) if (!due.includes(id)) attempts.delete(id);
+    for (const id of due.filter((one) => !areInUse(store.view, one))) {
+      const circumstances = circumstancesOf(store.view, id);
+      const last = attempts.get(id);
       const isSame = last?.circumstances === circumstances;
       if (isSame && clock.monotonic() < last.againAtMs) continue;
-      await repairBackups(service, modules, signal);
+      await repairBackups(id, modules, signal);
       const delayMs = isSame ? Math.min(RETRY_MS.max, 2 * last.delayMs) : RETRY_MS.min;
-      attempts.set(service.id, { circumstances, delayMs, againAtMs: clock.monotonic() + delayMs });
+      attempts.set(id, { circumstances, delayMs, againAtMs: clock.monotonic() + delayMs });
     }
   }
 }

@@ -252,6 +252,20 @@ function unsaved({ services = [], swarm }: Facts): readonly KnownFinding[] {
   ];
 }
 
+function damageOfRemoved({ removedBackupDamage: damage }: Facts): readonly KnownFinding[] {
+  if (!damage) return [];
+  return [
+    {
+      Code: "volume-backup-damaged",
+      Level: "warning",
+      Subject: CLUSTER,
+      Cause: "a backup of a removed service is damaged",
+      Evidence: `${damage}. Check that node's disk`,
+      Next: LIST,
+    },
+  ];
+}
+
 function notBegun({ swarm }: Facts): readonly KnownFinding[] {
   if (!swarm.DefaultBackupsWaitFor) return [];
   return [
@@ -279,6 +293,6 @@ export const backups: Check = (facts) => {
   });
   return {
     well: "",
-    findings: [...ofServices, ...slowSteps(facts), ...unsaved(facts), ...notBegun(facts)],
+    findings: [...ofServices, ...damageOfRemoved(facts), ...slowSteps(facts), ...unsaved(facts), ...notBegun(facts)],
   };
 };

@@ -34,6 +34,8 @@ export interface Facts {
   readonly keptImages?: readonly KeptImage[] | undefined;
   /** Backups, restores, recoveries and moves. Undefined also for a role that may not list volumes. */
   readonly operations?: readonly DataOperation[] | undefined;
+  /** A damaged backup of a removed service, and the state of its repair; empty if there is none. Undefined also for a user who sees only some services. */
+  readonly removedBackupDamage?: string | undefined;
   /** Also undefined for users who are not admins. */
   readonly offsite?: Offsite | undefined;
   readonly offsiteContents?: OffsiteContents | undefined;

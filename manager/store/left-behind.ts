@@ -1,5 +1,6 @@
 /** Keeps what must outlast a service or its spec. The store adds this to every transaction, so no writer can forget it. */
-import { formerSitesAfter } from "../../model/former-sites.ts";
+import { DAMAGED_COPIES_MAX } from "../../model/backup-damage.ts";
+import { formerSitesAfter, type ServiceChanges } from "../../model/former-sites.ts";
 import { make } from "../../proto/codec.ts";
 import type { FormerSite } from "../../proto/generated.ts";
 import { changesIn } from "./service-guards.ts";
@@ -15,8 +16,21 @@ export function writeFormerSites(
   else tx.create("siteCertificate", make("SiteCertificate", { id: name, formerSites }));
 }
 
+/** The backups of a removed service stay, so their damage still has to be reported and repaired. */
+function keepDamage(tx: Transaction, changes: ServiceChanges): void {
+  const left = [...changes].flatMap(([id, next]) =>
+    next ? [] : (tx.view.service.get(id)?.backupDamage?.copies ?? []),
+  );
+  if (left.length === 0) return;
+  for (const cluster of tx.view.cluster.all()) {
+    const all = [...cluster.damagedBackups, ...left];
+    tx.update("cluster", { ...cluster, damagedBackups: all.slice(0, DAMAGED_COPIES_MAX.cluster) });
+  }
+}
+
 export function keepLeftBehind(tx: Transaction): void {
   const changes = changesIn(tx);
   if (changes.size === 0) return;
   for (const [name, list] of formerSitesAfter(tx.view, changes)) writeFormerSites(tx, name, list);
+  keepDamage(tx, changes);
 }

@@ -23,6 +23,8 @@ const LEADERS_OWN: ReadonlySet<string> = new Set([
   "AccessToken.creator",
   "TokenCreator",
   "StackRelease",
+  "Cluster.damagedBackups",
+  "DamagedCopy",
   "FormerSite",
   "SiteCertificate.formerSites",
   "Stack.areSitesRecorded",

@@ -46,6 +46,20 @@ describe("GET /skep/v1/health", function () {
       for (const one of tx.view.service.all()) tx.update("service", { ...one, updateStatus });
     });
 
+  it("reports a damaged backup of a removed service, but not to a team", async () => {
+    swarm.cluster.volumes = [];
+    await swarm.cluster.store.update((tx) => {
+      const damagedBackups = [make("DamagedCopy", { text: "db.1/data on m1: it differs" })];
+      for (const one of tx.view.cluster.all()) tx.update("cluster", { ...one, damagedBackups });
+    });
+    const damageFor = async (api: Api) =>
+      (await send(api, "GET /skep/v1/health")).Findings.filter(
+        ({ Code }) => Code === "volume-backup-damaged",
+      ).map(({ Evidence }) => Evidence);
+    assert.match((await damageFor(swarm.admin)).join(), /^db.1\/data on m1: it differs\. Its repair/);
+    assert.deepEqual(await damageFor(await swarm.as("operator", "red")), []);
+  });
+
   it("tells a team neither to remove a node, nor where the state is backed up", async () => {
     swarm.cluster.volumes = [];
     await swarm.cluster.store.update((tx) => {

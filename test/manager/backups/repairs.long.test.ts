@@ -3,6 +3,7 @@ import fs from "node:fs";
 import { serviceJson } from "../../../api/translate/service.ts";
 import { HOUR_MS } from "../../../lib/keep-by-age.ts";
 import { readCatalog, removeBackup, removeFile } from "../../../manager/backups/catalog.ts";
+import { damagedCopiesOf } from "../../../manager/backups/found-damage.ts";
 import { warnOfConversion } from "../../../manager/backups/old-backups.ts";
 import { repairBackups, runRepairs } from "../../../manager/backups/repairs.ts";
 import { Coverage } from "../../../manager/store/backup-coverage.ts";
@@ -11,6 +12,7 @@ import { ownCapabilities } from "../../../model/capability.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   BackupFileWorkStep as Step,
+  NodeRole,
   NodeState,
   type Node,
   type StoredBackup,
@@ -32,7 +34,7 @@ describe("a damaged set", function () {
   const db = () => world.store.view.service.resolve("db");
   const finding = (): string =>
     serviceJson(db(), undefined, new Coverage(world.store.view).of(db(), 0)).BackupDamage ?? "";
-  const repair = () => repairBackups(db(), world.modules, signal);
+  const repair = () => repairBackups(db().id, world.modules, signal);
   const setNode = (id: string, change: (node: Node) => Partial<Node>) =>
     world.store.update((tx) => {
       const node = tx.view.node.resolve(id);
@@ -254,6 +256,33 @@ describe("a damaged set", function () {
     }
     await world.mustRestore(set);
   });
+
+  for (const isTree of [true, false])
+    for (const when of ["before", "after"])
+      it(`of ${isTree ? "trees" : "archives"} is repaired if it is found ${when} its service's removal`, async () => {
+        await open(["m1", "m2"]);
+        await setNode("m1", () => ({ role: NodeRole.MANAGER }));
+        if (!isTree) world.withRsync.clear();
+        const set = await world.save();
+        const recorded = () => damagedCopiesOf(world.store.view, "").map(({ backupId }) => backupId);
+        if (when === "before") await spoilAndRead(set);
+        await world.store.update((tx) => tx.remove("service", db()));
+        if (when === "after") {
+          spoil(set);
+          await assert.rejects(world.archiveOf(set), { code: "invalid" });
+        }
+        assert.deepEqual(recorded(), [set.id]);
+        const life = new AbortController();
+        const loop = runRepairs(world.modules, life.signal).catch(() => {});
+        try {
+          await world.clock.advance(10_000);
+          await eventually("it is repaired", () => recorded().length === 0);
+        } finally {
+          life.abort();
+          await loop;
+        }
+        await world.mustRestore(set);
+      });
 
   for (const isTree of [true, false])
     it(`of ${isTree ? "trees" : "archives"} does not return if it is deleted during its repair`, async () => {

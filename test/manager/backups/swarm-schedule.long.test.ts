@@ -436,7 +436,8 @@ describe("the swarm's backup schedule", () => {
       const { signal } = world.client();
       const [file] = (await readCatalog(world.modules, "db", signal)).backups;
       const damage = () => view().service.resolve("db").backupDamage?.text;
-      await noteDamage({ ...file!, teamId: "other" }, invalid("a"), world.modules, signal);
+      const foreign = { ...file!, nodeId: "m9", teamId: "other" };
+      await noteDamage(foreign, invalid("a"), world.modules, signal);
       assert.equal(damage(), undefined);
       await noteDamage(file!, invalid("b"), world.modules, signal);
       assert.match(damage() ?? "", /: b\. /);
