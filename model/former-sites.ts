@@ -80,7 +80,9 @@ export function formerSitesAfter(
   for (const site of served) put(site);
   const isTaken = (site: Site): boolean =>
     urls.has(site.name + site.path) ||
-    [...service.by("site", site.name)].some((one) => !changes.has(one.id) && serves(one.spec, site));
+    [...service.by("site", site.name)].some(
+      (one) => !changes.has(one.id) && serves(one.spec, site),
+    );
   for (const [id, next] of changed) {
     const { spec: own, endedProtection: ended } = service.get(id) ?? {};
     // After a rollback under 0.6.0, only the service knows the sites that it has lost.
@@ -99,11 +101,16 @@ export function tooManyFormerSites(
 ): SwarmError | undefined {
   const lists = formerSitesAfter(stored, changes);
   const added = [...lists].flatMap(([name, list]) =>
-    list.filter((one) => !stored.siteCertificate.get(name)?.formerSites.includes(one)).map((one) => ({ ...one, name, beside: list.length })),
+    list
+      .filter((one) => !stored.siteCertificate.get(name)?.formerSites.includes(one))
+      .map((one) => ({ ...one, name, beside: list.length })),
   );
   if (added.length === 0) return undefined;
   const untouched = [...stored.siteCertificate.all()].filter(({ id }) => !lists.has(id));
-  const all = [...untouched.flatMap(({ formerSites }) => formerSites), ...[...lists.values()].flat()];
+  const all = [
+    ...untouched.flatMap(({ formerSites }) => formerSites),
+    ...[...lists.values()].flat(),
+  ];
   const byOwner = Map.groupBy(all, ({ spec }) => ownerOf(spec));
   for (const { name, path, spec, beside } of added) {
     const owner = ownerOf(spec);

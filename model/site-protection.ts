@@ -7,14 +7,7 @@ import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { shellWord } from "../lib/words.ts";
 import { make } from "../proto/codec.ts";
-import type {
-  Handover,
-  Https,
-  Service,
-  ServiceSpec,
-  Site,
-  Stack,
-} from "../proto/generated.ts";
+import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import {
   isProtected,
   servedSites,
@@ -78,8 +71,7 @@ export function rollbackTo(
   service: Service,
 ): Pick<Service, "endedProtection"> & { readonly spec: ServiceSpec } {
   const { spec, endedProtection } = service;
-  if (hasSites(earlier))
-    return { spec: withProtectionOf(earlier, spec), endedProtection: null };
+  if (hasSites(earlier)) return { spec: withProtectionOf(earlier, spec), endedProtection: null };
   const { sites, password, allow } = spec?.https ?? {};
   const ended = isProtected(spec) ? make("Https", { sites, password, allow }) : endedProtection;
   return { spec: earlier, endedProtection: ended };
@@ -266,11 +258,15 @@ function returnsElsewhere(
   const present = new Map(
     [...changes.keys()].flatMap((serviceId) => {
       const { spec = null } = stored.service.get(serviceId) ?? {};
-      return servedSites(spec).map((site) => [urlOf(site), { serviceId, spec, isPresent: true }] as const);
+      return servedSites(spec).map(
+        (site) => [urlOf(site), { serviceId, spec, isPresent: true }] as const,
+      );
     }),
   );
   const holderOf = ({ name }: Site, url: string): Holder | undefined => {
-    const former = stored.siteCertificate.get(name)?.formerSites.find(({ path }) => name + path === url);
+    const former = stored.siteCertificate
+      .get(name)
+      ?.formerSites.find(({ path }) => name + path === url);
     return present.get(url) ?? (former && { ...former, isPresent: false });
   };
   // A service may end its own protection. That includes one that is created again, if the planner knows the protection
@@ -357,7 +353,8 @@ export function lostProtection(
   const [open] = [...changes.values()].flatMap(
     (next) =>
       (next &&
-        (returnsOpen(stored, next, changes) ?? returnsElsewhere(stored, next, changes, plannedStack))) ??
+        (returnsOpen(stored, next, changes) ??
+          returnsElsewhere(stored, next, changes, plannedStack))) ??
       [],
   );
   return open ?? tooManyFormerSites(stored, changes);

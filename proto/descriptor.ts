@@ -5818,11 +5818,6 @@ export const descriptor = JSON.parse(`{
          "type": "Https",
          "id": 1332
         },
-        "formerSites": {
-         "rule": "repeated",
-         "type": "FormerSites",
-         "id": 1753
-        },
         "starts": {
          "type": "uint32",
          "id": 1010
@@ -7376,6 +7371,11 @@ export const descriptor = JSON.parse(`{
         "overlayEncryption": {
          "type": "OverlayEncryption",
          "id": 1500
+        },
+        "damagedBackups": {
+         "rule": "repeated",
+         "type": "DamagedCopy",
+         "id": 1922
         }
        }
       },
@@ -9617,18 +9617,6 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
-      "FormerSites": {
-       "fields": {
-        "spec": {
-         "type": "ServiceSpec",
-         "id": 1
-        },
-        "version": {
-         "type": "uint64",
-         "id": 2
-        }
-       }
-      },
       "OffsiteSpec": {
        "fields": {
         "repository": {
@@ -10067,6 +10055,22 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "FormerSite": {
+       "fields": {
+        "path": {
+         "type": "string",
+         "id": 1
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 2
+        },
+        "spec": {
+         "type": "ServiceSpec",
+         "id": 3
+        }
+       }
+      },
       "SiteCertificate": {
        "fields": {
         "id": {
@@ -10142,6 +10146,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "SiteVisit",
          "id": 1220
+        },
+        "formerSites": {
+         "rule": "repeated",
+         "type": "FormerSite",
+         "id": 1920
         }
        }
       },
@@ -10340,10 +10349,9 @@ export const descriptor = JSON.parse(`{
          "type": "uint64",
          "id": 7
         },
-        "formerSites": {
-         "rule": "repeated",
-         "type": "FormerSites",
-         "id": 1754
+        "areSitesRecorded": {
+         "type": "bool",
+         "id": 1921
         }
        }
       },

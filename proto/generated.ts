@@ -2822,8 +2822,6 @@ export interface Service {
   readonly backupDamage: BackupDamage | null;
   /** The sites that a rollback has ended, with their password and ranges; null once the service has sites again. Written with the spec. */
   readonly endedProtection: Https | null;
-  /** The protected sites that it has given up, the latest last. Written with the spec. */
-  readonly formerSites: readonly FormerSites[];
   /** How often it was started after a stop. Written by control. */
   readonly starts: number;
   /** `ServiceSpec.stop_timeout_ns` of the stop before the last start, for tasks that have yet to end. Written by control. */
@@ -3504,6 +3502,8 @@ export interface Cluster {
   readonly backupKey: string;
   /** How far the swarm has moved to WireGuard; it only increases. A new swarm begins with REQUIRED, and an upgraded one with OFF. `spec.plain_overlays` overrules it. */
   readonly overlayEncryption: OverlayEncryption;
+  /** The damaged backups of removed services. Written by manager/backups/found-damage.ts, and at a service's removal. */
+  readonly damagedBackups: readonly DamagedCopy[];
 }
 
 export interface Secret {
@@ -4291,14 +4291,6 @@ export interface MetricsConfig {
   readonly port: number;
 }
 
-/** Sites that a service has given up. Another service gets them only with a protection. */
-export interface FormerSites {
-  /** Only the service's name, stack and team, and these sites with their password and ranges. */
-  readonly spec: ServiceSpec | null;
-  /** The service's last version in the store that had them. */
-  readonly version: number;
-}
-
 export interface OffsiteSpec {
   /** As restic names it, without credentials. */
   readonly repository: string;
@@ -4510,7 +4502,16 @@ export interface SiteVisit {
   readonly deadEndState: string;
 }
 
-/** Written by manager/sites, except for `renewals_asked`. It stays after its site is removed, until it expires. */
+/** A protected site that a service has given up. Another service gets it only with a protection. */
+export interface FormerSite {
+  readonly path: string;
+  /** Empty if 0.6.0 has removed the service. */
+  readonly serviceId: string;
+  /** Only the service's name, stack and team, and its password and ranges. */
+  readonly spec: ServiceSpec | null;
+}
+
+/** Written by manager/sites, except for `renewals_asked` and `former_sites`. It stays after its site is removed, until it expires and has no former sites. */
 export interface SiteCertificate {
   /** The DNS name. */
   readonly id: string;
@@ -4539,6 +4540,8 @@ export interface SiteCertificate {
   readonly reach: SiteProblem | null;
   /** One for each path of the name that has had a site check. */
   readonly visits: readonly SiteVisit[];
+  /** The protected paths of the name that no service has now. Written by manager/store/left-behind.ts. */
+  readonly formerSites: readonly FormerSite[];
 }
 
 /** Where the settings of a service came from. The settings themselves are in its spec. */
@@ -4629,8 +4632,8 @@ export interface Stack {
   readonly previousWriter: StackWriter | null;
   /** The last version of each service in `removed`, by its name. Of two that had the same site, the later has the higher one. */
   readonly removedVersions: { readonly [key: string]: number };
-  /** `Service.former_sites` of its removed services, the latest last. */
-  readonly formerSites: readonly FormerSites[];
+  /** Whether the protected sites in `removed` were noted in `SiteCertificate.former_sites`, which 0.6.0 does not do. */
+  readonly areSitesRecorded: boolean;
 }
 
 /** Any operator can write what a rollback returns to, so it matters who did. */
@@ -6928,7 +6931,6 @@ export interface Messages {
   VolumeSpec: VolumeSpec;
   JoinTokenSpec: JoinTokenSpec;
   MetricsConfig: MetricsConfig;
-  FormerSites: FormerSites;
   OffsiteSpec: OffsiteSpec;
   OffsiteStatus: OffsiteStatus;
   OffsiteDamage: OffsiteDamage;
@@ -6947,6 +6949,7 @@ export interface Messages {
   CertificateOrder: CertificateOrder;
   SiteProblem: SiteProblem;
   SiteVisit: SiteVisit;
+  FormerSite: FormerSite;
   SiteCertificate: SiteCertificate;
   StackService: StackService;
   StackVolume: StackVolume;

@@ -230,7 +230,9 @@ async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Par
       person.team || person.label
         ? undefined
         : await reads.get("damaged backups", "GET /skep/v1/volume-backups", async ({ call }) =>
-            damageText((await control().getCluster({ consistency }, call)).cluster?.damagedBackups ?? []),
+            damageText(
+              (await control().getCluster({ consistency }, call)).cluster?.damagedBackups ?? [],
+            ),
           ),
     // The repository is no concern of a team, whose own copies are in the next fact.
     offsite: person.team

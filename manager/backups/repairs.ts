@@ -4,16 +4,19 @@ import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { DAY_MS, HOUR_MS } from "../../lib/keep-by-age.ts";
 import { shellWord } from "../../lib/words.ts";
-import {
-  NodeState,
-  type DamagedCopy,
-  type StoredBackup,
-} from "../../proto/generated.ts";
+import { NodeState, type DamagedCopy, type StoredBackup } from "../../proto/generated.ts";
 import { withProgress } from "../node-work/client.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { findBackups, readCatalog, readFile, type Catalog } from "./catalog.ts";
-import { damagedCopiesOf, isCopyOf, isKnownDamaged, listsWithDamage, makerOf, noteRepair } from "./found-damage.ts";
+import {
+  damagedCopiesOf,
+  isCopyOf,
+  isKnownDamaged,
+  listsWithDamage,
+  makerOf,
+  noteRepair,
+} from "./found-damage.ts";
 import { areInUse, unlessInUse } from "./background-work.ts";
 import { OFFSITE } from "./offsite/copies.ts";
 import { needsConversion } from "./old-backups.ts";

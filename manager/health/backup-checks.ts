@@ -293,6 +293,12 @@ export const backups: Check = (facts) => {
   });
   return {
     well: "",
-    findings: [...ofServices, ...damageOfRemoved(facts), ...slowSteps(facts), ...unsaved(facts), ...notBegun(facts)],
+    findings: [
+      ...ofServices,
+      ...damageOfRemoved(facts),
+      ...slowSteps(facts),
+      ...unsaved(facts),
+      ...notBegun(facts),
+    ],
   };
 };

@@ -143,7 +143,9 @@ export function checkServiceWrites(tx: Transaction, kind: WriteKind = {}): void 
  * since the second would be refused.
  */
 export function guardedKeysOf(tx: Transaction): readonly string[] {
-  const created = tx.changes.filter((one) => one.kind === "siteCertificate" && one.action === "create");
+  const created = tx.changes.filter(
+    (one) => one.kind === "siteCertificate" && one.action === "create",
+  );
   const ofServices = [...changesIn(tx)].flatMap(([id, service]) => {
     const stored = tx.view.service.get(id);
     if (service?.intent && service.intent.id !== stored?.intent?.id) return ["request"];
@@ -153,5 +155,8 @@ export function guardedKeysOf(tx: Transaction): readonly string[] {
     // Only the kind is common to a template and all the names that it may give.
     return [...new Set(databasesOf({ spec }).map(({ kind }) => kind)), ...sites];
   });
-  return [...ofServices, ...created.flatMap((one) => ("object" in one ? `site ${one.object.id}` : []))];
+  return [
+    ...ofServices,
+    ...created.flatMap((one) => ("object" in one ? `site ${one.object.id}` : [])),
+  ];
 }

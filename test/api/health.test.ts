@@ -56,7 +56,10 @@ describe("GET /skep/v1/health", function () {
       (await send(api, "GET /skep/v1/health")).Findings.filter(
         ({ Code }) => Code === "volume-backup-damaged",
       ).map(({ Evidence }) => Evidence);
-    assert.match((await damageFor(swarm.admin)).join(), /^db.1\/data on m1: it differs\. Its repair/);
+    assert.match(
+      (await damageFor(swarm.admin)).join(),
+      /^db.1\/data on m1: it differs\. Its repair/,
+    );
     assert.deepEqual(await damageFor(await swarm.as("operator", "red")), []);
   });
 

@@ -136,7 +136,9 @@ describe("the options of a project's sites", function () {
   ] as const)
     it(`are never forgotten: beyond the limit for one ${limit}, they have to be ended first`, async () => {
       const spec = make("ServiceSpec", { https: make("Https", { password: "staff" }) });
-      const addresses = Array.from({ length: FORMER_SITES_MAX[limit] - 1 }, (_, at) => addressOf(at));
+      const addresses = Array.from({ length: FORMER_SITES_MAX[limit] - 1 }, (_, at) =>
+        addressOf(at),
+      );
       await rig.cluster.store.update((tx) => {
         for (const [id, own] of Map.groupBy(addresses, ([name]) => name)) {
           const formerSites = own.map(([, path]) => make("FormerSite", { path, spec }));

@@ -86,7 +86,13 @@ for (const [kind, at] of [
         status: () => ({ ...harness.raft.status(), members: [] }),
         readBarrier: () => Promise.resolve(0),
       };
-      api = openControl({ store, clock, random, raft, recordsOn: (id) => recordsOn(store.view, id) });
+      api = openControl({
+        store,
+        clock,
+        random,
+        raft,
+        recordsOn: (id) => recordsOn(store.view, id),
+      });
       await store.update((tx) => {
         const named = (name: string) => make("Annotations", { name });
         const driver = make("Driver", { name: "overlay" });

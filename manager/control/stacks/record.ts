@@ -292,12 +292,7 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: nu
     ownerOf(stored.spec) !== "" &&
     gone.some((one) => mayRemember(stored, one));
   const fields = withRemoved(before, removed, remembered);
-  if (
-    removed.length === 0 &&
-    !hasNames &&
-    !hasTeam &&
-    (isLast || !stored)
-  ) {
+  if (removed.length === 0 && !hasNames && !hasTeam && (isLast || !stored)) {
     if (stored) tx.remove("stack", stored);
     return;
   }

@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import {
-  forgetStacks,
-  KEPT_MS_MIN,
-} from "../../../manager/stacks/forget-stacks.ts";
+import { forgetStacks, KEPT_MS_MIN } from "../../../manager/stacks/forget-stacks.ts";
 import { CHANGE_GRACE_MS } from "../../../contract/kept-backups.ts";
 import { withLabel } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
@@ -126,6 +123,9 @@ describe("the backups of a stack's service", () => {
     });
     world.clock.set(KEPT_MS_MIN);
     await forgetStacks(world.modules, signal);
-    assert.deepEqual(["old", "new"].filter((id) => world.store.view.stack.get(id)), ["old"]);
+    assert.deepEqual(
+      ["old", "new"].filter((id) => world.store.view.stack.get(id)),
+      ["old"],
+    );
   });
 });

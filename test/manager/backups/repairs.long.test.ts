@@ -12,7 +12,6 @@ import { ownCapabilities } from "../../../model/capability.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   BackupFileWorkStep as Step,
-  NodeRole,
   NodeState,
   type Node,
   type StoredBackup,
@@ -261,10 +260,11 @@ describe("a damaged set", function () {
     for (const when of ["before", "after"])
       it(`of ${isTree ? "trees" : "archives"} is repaired if it is found ${when} its service's removal`, async () => {
         await open(["m1", "m2"]);
-        await setNode("m1", () => ({ role: NodeRole.MANAGER }));
+        await world.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c1" })));
         if (!isTree) world.withRsync.clear();
         const set = await world.save();
-        const recorded = () => damagedCopiesOf(world.store.view, "").map(({ backupId }) => backupId);
+        const recorded = () =>
+          damagedCopiesOf(world.store.view, "").map(({ backupId }) => backupId);
         if (when === "before") await spoilAndRead(set);
         await world.store.update((tx) => tx.remove("service", db()));
         if (when === "after") {

@@ -57,7 +57,13 @@ describe("preemption", () => {
     };
     const spec = { ...cluster.service(id).spec, ...change } as ServiceSpec;
     const caller = { nodeId: "n1", role: "manager", clusterId: "c1", addr: "" } as const;
-    return openControl({ store, clock, random, raft, recordsOn: (id) => recordsOn(store.view, id) }).planService(
+    return openControl({
+      store,
+      clock,
+      random,
+      raft,
+      recordsOn: (id) => recordsOn(store.view, id),
+    }).planService(
       { id, spec, checkOnly: false, imported: null },
       { signal: new AbortController().signal, caller },
     );

@@ -72,7 +72,13 @@ export class RuleCluster {
     };
     this.harness = harness;
     this.fates = fates;
-    this.api = openControl({ store, clock, random, raft, recordsOn: (id) => recordsOn(store.view, id) });
+    this.api = openControl({
+      store,
+      clock,
+      random,
+      raft,
+      recordsOn: (id) => recordsOn(store.view, id),
+    });
   }
 
   static async open(nodes: number, policy: "wait" | "start-empty" = "start-empty") {

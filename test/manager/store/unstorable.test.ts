@@ -131,7 +131,9 @@ describe("fields that an older manager cannot store", () => {
     const sites = [make("Site", { name: "shop.test", port: 80 })];
     const https = make("Https", { sites, allow: ["10.0.0.0/8"] });
     const service = aService("s1");
-    await leader.update((tx) => tx.create("service", { ...service, spec: { ...service.spec!, https } }));
+    await leader.update((tx) =>
+      tx.create("service", { ...service, spec: { ...service.spec!, https } }),
+    );
     await leader.update((tx) => tx.remove("service", tx.view.service.get("s1")!), undefined, true);
     assert.equal(leader.view.service.size, 0);
     assert.deepEqual(leader.view.siteCertificate.get("shop.test")?.formerSites, []);

@@ -10,7 +10,7 @@ import type { ControlApi } from "../../../proto/generated.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
 import { NO_WEB } from "../../fakes/web.ts";
 
-type PartsModules = Parameters<typeof openControl>[0] &
+type PartsModules = Omit<Parameters<typeof openControl>[0], "recordsOn"> &
   Pick<LeaderModules, "log" | "raft" | "readMetric">;
 
 export interface ManagerParts {
