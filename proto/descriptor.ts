@@ -5817,11 +5817,6 @@ export const descriptor = JSON.parse(`{
          "type": "Https",
          "id": 1332
         },
-        "formerSites": {
-         "rule": "repeated",
-         "type": "FormerSites",
-         "id": 1753
-        },
         "starts": {
          "type": "uint32",
          "id": 1010
@@ -7401,6 +7396,11 @@ export const descriptor = JSON.parse(`{
         "overlayEncryption": {
          "type": "OverlayEncryption",
          "id": 1500
+        },
+        "damagedBackups": {
+         "rule": "repeated",
+         "type": "DamagedCopy",
+         "id": 1922
         }
        }
       },
@@ -9642,18 +9642,6 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
-      "FormerSites": {
-       "fields": {
-        "spec": {
-         "type": "ServiceSpec",
-         "id": 1
-        },
-        "version": {
-         "type": "uint64",
-         "id": 2
-        }
-       }
-      },
       "OffsiteSpec": {
        "fields": {
         "repository": {
@@ -10092,6 +10080,22 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "FormerSite": {
+       "fields": {
+        "path": {
+         "type": "string",
+         "id": 1
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 2
+        },
+        "spec": {
+         "type": "ServiceSpec",
+         "id": 3
+        }
+       }
+      },
       "SiteCertificate": {
        "fields": {
         "id": {
@@ -10167,6 +10171,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "SiteVisit",
          "id": 1220
+        },
+        "formerSites": {
+         "rule": "repeated",
+         "type": "FormerSite",
+         "id": 1920
         }
        }
       },
@@ -10365,10 +10374,9 @@ export const descriptor = JSON.parse(`{
          "type": "uint64",
          "id": 7
         },
-        "formerSites": {
-         "rule": "repeated",
-         "type": "FormerSites",
-         "id": 1754
+        "areSitesRecorded": {
+         "type": "bool",
+         "id": 1921
         }
        }
       },

@@ -3,6 +3,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { openControl } from "../../../manager/control/control.ts";
+import { recordsOn } from "../../../manager/volumes/records/removal.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { unstorableFields } from "../../../manager/store/unstorable.ts";
 import { BASELINE_FIELDS } from "../../../proto/baseline-fields.ts";
@@ -127,13 +128,15 @@ describe("fields that an older manager cannot store", () => {
 
   it("do not keep a service from giving up a protected site", async () => {
     const { leader } = await openGroup([...BASELINE_FIELDS].join(" "), BASELINE_FIELDS);
-    const formerSites = [make("FormerSites", { version: 1 })];
-    await leader.update(
-      (tx) => tx.create("service", { ...aService("s1"), formerSites }),
-      undefined,
-      true,
+    const sites = [make("Site", { name: "shop.test", port: 80 })];
+    const https = make("Https", { sites, allow: ["10.0.0.0/8"] });
+    const service = aService("s1");
+    await leader.update((tx) =>
+      tx.create("service", { ...service, spec: { ...service.spec!, https } }),
     );
-    assert.deepEqual(leader.view.service.get("s1")?.formerSites, []);
+    await leader.update((tx) => tx.remove("service", tx.view.service.get("s1")!), undefined, true);
+    assert.equal(leader.view.service.size, 0);
+    assert.deepEqual(leader.view.siteCertificate.get("shop.test")?.formerSites, []);
   });
 
   it("are still written once in use, so a downgraded manager must be upgraded again", async () => {
@@ -165,6 +168,7 @@ describe("fields that an older manager cannot store", () => {
     await store.update((tx) => tx.create("service", aService("s1")));
     const control = openControl({
       store,
+      recordsOn: (id) => recordsOn(store.view, id),
       raft: { status: () => raft.status(), readBarrier: async () => 0 },
       clock: systemClock,
       random: new SeededRandom("control"),
