@@ -105,7 +105,10 @@ describe("certificate renewal", () => {
   });
 
   it("rests if a new certificate is due at once, because the clock is ahead of the leader's", async () => {
-    offsetMs = 80 * 24 * HOUR_MS;
+    // Calls get their deadlines from this clock too, and gRPC's timers overflow after 24 days. So certificates last one day.
+    const ca = make("CaConfig", { nodeCertExpiryNs: 24 * HOUR_MS * 1e6 });
+    cluster.store.setCluster({ ...cluster.store.cluster()!, spec: make("ClusterSpec", { ca }) });
+    offsetMs = 20 * HOUR_MS;
     let looks = 0;
     const renewal = new CertificateRenewal({
       tls: cluster.tls,
