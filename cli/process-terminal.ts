@@ -77,8 +77,12 @@ export function processTerminal(defaults: Readonly<Record<"SIGINT" | "SIGTERM", 
       return () => process.off("SIGCONT", listener);
     },
     onSignal: (listener) => {
+      // A shell waits until every process of a pipeline has stopped, so this one stops once it has passed Ctrl-Z on.
+      const stop = (): void => void setImmediate(() => process.kill(process.pid, "SIGSTOP"));
       for (const name of FORWARDED_SIGNALS) process.on(name, listener);
+      process.on("SIGTSTP", stop);
       return () => {
+        process.off("SIGTSTP", stop);
         for (const name of FORWARDED_SIGNALS) process.off(name, listener);
       };
     },

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { readStat } from "../../worker/runtime/proc.ts";
+import { eventually } from "../fakes/eventually.ts";
 
 const MODULE = new URL("../../cli/process-terminal.ts", import.meta.url).href;
 
@@ -15,7 +17,7 @@ console.log("ready");`;
 const HANG_MS = 30_000;
 
 describe("the terminal of a process", () => {
-  it("passes signals on, including those of job control, and is neither stopped nor ended by them", async () => {
+  it("passes signals on, including those of job control, is not ended by them, and stops after Ctrl-Z", async () => {
     using child = spawn(process.execPath, ["--input-type=module", "--eval", PROGRAM], {
       stdio: ["pipe", "pipe", "inherit"],
       timeout: HANG_MS,
@@ -40,6 +42,8 @@ describe("the terminal of a process", () => {
     ] as const) {
       child.kill(name);
       assert.equal((await lines.next()).value, name);
+      if (name === "SIGTSTP")
+        await eventually("it has stopped", () => readStat(child.pid!)?.state === "T");
     }
   });
 });
