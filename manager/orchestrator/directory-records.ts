@@ -168,7 +168,9 @@ class DirectoryRecords implements Controller {
   }
 
   #add(tasks: Iterable<Task>, cause: Cause): void {
-    for (const task of tasks) if (writesToDirectory(task)) this.#dirty.add(task.id, cause);
+    for (const task of tasks)
+      if (writesToDirectory(task) && (cause === "status" || !this.#dirty.has(task.id)))
+        this.#dirty.add(task.id, cause);
   }
 
   #plan(tx: Transaction): void {

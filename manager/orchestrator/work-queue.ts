@@ -33,6 +33,11 @@ export class WorkQueue<V> implements Iterable<readonly [string, V]> {
     return this.#waiting.size;
   }
 
+  /** Whether the key waits for its plan. */
+  has(key: string): boolean {
+    return this.#waiting.has(key);
+  }
+
   add(key: string, value: V): void {
     (this.isolation.has(key) ? this.#aside : this.#waiting).set(key, value);
   }
