@@ -32,8 +32,8 @@ export interface SecondServer {
   /** Whether a user has allowed it, with {@link SHARES_DATA_LABEL}. */
   readonly isAgreed: boolean;
   /**
-   * Whether the specs alone forbid it. Outside Compose mode, constraints may give each service a node and a copy of its own,
-   * so the leader refuses such a pair only if one node fits both.
+   * False outside Compose mode, where services with one volume name may have a copy each, on different nodes. The scheduler
+   * keeps such servers apart.
    */
   readonly isRefused: boolean;
 }
@@ -60,7 +60,7 @@ function activeStorage(a: ServiceState, b: ServiceState): string | undefined {
 }
 
 /** Whether the options of the volume `source` mount a file server, so that all nodes see the same files. */
-function isShare(spec: ServiceSpec, source: string): boolean {
+export function isShare(spec: ServiceSpec, source: string): boolean {
   const mounts = [...containersIn(spec)].flatMap(
     ([, { TaskTemplate }]) => TaskTemplate.ContainerSpec?.Mounts ?? [],
   );

@@ -3,7 +3,7 @@ import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
 import { serverFilesOf } from "../../contract/database-files.ts";
 import { commonFilesOf, keepsRunning } from "../../contract/database.ts";
-import { secondServers, type SecondServer } from "../../contract/second-server.ts";
+import { isShare, secondServers, type SecondServer } from "../../contract/second-server.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { isInComposeMode } from "../../contract/views/mode.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
@@ -151,10 +151,14 @@ export const duplicateDatabaseServers: Check = (facts) => {
   const nodesOf = (name: string): ReadonlySet<string | undefined> =>
     new Set(placed.get(named.get(name)!.ID)?.map(({ NodeID }) => NodeID));
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
-  const pairs = all.filter(
-    ({ service, other }) =>
-      isCompose(named.get(other)!) || !nodesOf(service).isDisjointFrom(nodesOf(other)),
-  );
+  const pairs = all.filter(({ service, other, source }) => {
+    const first = named.get(other)!;
+    const [here, there] = [nodesOf(service), nodesOf(other)];
+    if (isCompose(first)) return true;
+    return isShare(first.Spec, source)
+      ? here.size > 0 && there.size > 0
+      : !here.isDisjointFrom(there);
+  });
   const findings = [...groupBy(pairs, ({ service }) => service).values()].map(
     ([{ service, other, source }]): KnownFinding => {
       const [second, first] = [named.get(service)!, named.get(other)!];
@@ -176,9 +180,9 @@ export const duplicateDatabaseServers: Check = (facts) => {
   );
   const replicas = entries.flatMap(({ service, source }): readonly KnownFinding[] => {
     const [name, nodeId] = [serviceName(service), service.ServiceStatus?.SharedNodeID];
-    const isShare = service.ServiceStatus?.CommonShares?.includes(source);
-    if (!isShare && !(nodeId && isCompose(service))) return [];
-    const place = isShare
+    const isOnShare = service.ServiceStatus?.CommonShares?.includes(source);
+    if (!isOnShare && !(nodeId && isCompose(service))) return [];
+    const place = isOnShare
       ? ", which is shared storage"
       : ` on node ${aboutNode(facts, nodeId ?? "").Name}`;
     return [

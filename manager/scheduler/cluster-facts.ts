@@ -150,8 +150,8 @@ function slotsAwaitedOn(view: StoreView, serviceId: string, nodeId: string): Set
 export interface VolumeUser {
   readonly nodeId: string;
   readonly readOnly: boolean;
-  /** Set for a database server. */
-  readonly slot?: number;
+  /** The task, if it is a database server. */
+  readonly server?: Task;
 }
 
 const NOBODY: ReadonlyMap<string, VolumeUser> = new Map();

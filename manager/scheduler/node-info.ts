@@ -32,14 +32,14 @@ export function groupKey(task: Task): string {
   return `${task.serviceId}/${task.specVersion?.index ?? 0}${volumeGroup(task)}`;
 }
 
-/** Under this key, {@link VolumeUse} has the tasks of a service that mount a local volume or directory, or serve a database, in common. */
+/** Under this key, {@link VolumeUse} has the tasks of a service that mount a local volume or directory in common. */
 export function sharedKey({ serviceId }: Task, source: string): string {
   return `${serviceId}/${source}`;
 }
 
-/** Like {@link sharedKey}, for the database servers on one node. */
-export function localKey(task: Task, key: string, nodeId: string): string {
-  return `${nodeId}@${sharedKey(task, key)}`;
+/** Under this key, {@link VolumeUse} has the servers of all services on a database's files; with `nodeId`, only those on that node. */
+export function databaseKey(task: Task, key: string, nodeId = ""): string {
+  return `${nodeId}@${key.includes(".Service.") ? sharedKey(task, key) : key}`;
 }
 
 /** Whether the task serves a database from files that other replicas of its service could use too. */
@@ -251,9 +251,9 @@ export class NodeInfo {
   }
 
   #useDatabaseFiles(task: Task, sign: 1 | -1): void {
-    const user = { nodeId: this.id, readOnly: false, slot: task.slot };
+    const user = { nodeId: this.id, readOnly: false, server: task };
     for (const { key } of commonDatabaseFiles(task))
-      for (const id of [sharedKey(task, key), localKey(task, key, this.id)]) {
+      for (const id of [databaseKey(task, key), databaseKey(task, key, this.id)]) {
         if (sign > 0) this.use.add(id, task.id, user);
         else this.use.remove(id, task.id, this.id);
       }

@@ -1,13 +1,8 @@
 /** The guards that compare a service with other services. Each write of a user passes them, and so does an automatic rollback. */
 import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
 import { rivalKeysOf } from "../../contract/database-files.ts";
-import {
-  secondServers,
-  type SecondServer,
-  type ServiceState,
-} from "../../contract/second-server.ts";
+import { secondServers, type ServiceState } from "../../contract/second-server.ts";
 import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
-import { nodeFits } from "../../model/constraint.ts";
 import { databasesOf, serverSpecOf } from "../../model/data/database-servers.ts";
 import type { ServiceChanges as Changes } from "../../model/former-sites.ts";
 import { nameOf } from "../../model/owner.ts";
@@ -36,18 +31,6 @@ function isEndedRun(view: StoreView, { id, isOneOff, spec, jobStatus }: Service)
   return hasBegun && tasks.every(hasEnded);
 }
 
-/** Whether a node meets the constraints of both services. Services with one volume are then placed together. */
-function mayShareNode(
-  view: StoreView,
-  states: readonly ServiceState[],
-  { service, other }: SecondServer,
-): boolean {
-  const constraints = states
-    .filter(({ spec }) => spec.Name === service || spec.Name === other)
-    .flatMap(({ spec }) => spec.TaskTemplate.Placement?.Constraints ?? []);
-  return [...view.node.all()].some((node) => nodeFits(node, constraints));
-}
-
 function secondServer(
   view: StoreView,
   changes: Changes,
@@ -71,16 +54,13 @@ function secondServer(
       isRollback,
     };
   });
-  const refused = secondServers(states).find(
-    (pair) => pair.isRefused || (!pair.isAgreed && mayShareNode(view, states, pair)),
-  );
+  const refused = secondServers(states).find(({ isRefused }) => isRefused);
   if (!refused) return undefined;
   const { service, other, source } = refused;
   const isRun = (name: string): boolean =>
     states.some((one) => one.isRun && one.spec.Name === name);
   const end = isRun(other) ? `swarm service rm ${other}` : `swarm stop ${other}`;
-  const label = `give ${service} the label ${SHARES_DATA_LABEL}=${other}`;
-  const share = refused.isRefused ? `deploy that with swarm up --data share, or ${label}` : label;
+  const share = `deploy that with swarm up --data share, or give ${service} the label ${SHARES_DATA_LABEL}=${other}`;
   let text = `${service} and ${other} would run two database servers on ${source}, which destroys it. First run ${end}. If both may write at once, ${share}`;
   if (service === other)
     text = `the replicas of ${service} would each run a database server on ${source}, which damages it. If all may write at once, ${share}`;

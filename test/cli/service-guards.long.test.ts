@@ -264,18 +264,18 @@ describe("the leader's guards", function () {
       assert.equal(Findings.filter(({ Code }) => Code === "databases-share-data").length, 1);
     });
 
-  it("refuses a second server outside Compose mode too, unless no node fits both", async () => {
-    const create = (name: string, flags = ""): string =>
-      `service create --no-resolve-image --name ${name} ${flags} --mount src=rows,dst=${DATA} postgres:17`;
+  it("has the doctor name two servers outside Compose mode once both run on one node", async () => {
+    const create = `service create --no-resolve-image --mount src=rows,dst=${DATA}`;
     const found = async () =>
       (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
         ({ Code }) => Code === "databases-share-data",
       );
-    await rig.swarm(create("first"));
-    await rig.swarm(create("second"), { reason: "second-writer" });
-    await rig.swarm(create("apart", "-d --constraint node.labels.other==true"));
+    await rig.swarm(`${create} --name first postgres:17`);
+    const label = `--label ${SHARES_DATA_LABEL}=first`;
+    await rig.swarm(`${create} --name second ${label} postgres:17`);
+    // The scripted agents choose the emptier of the two nodes.
     assert.deepEqual(await found(), []);
-    await rig.swarm(create("second", `--label ${SHARES_DATA_LABEL}=first`));
+    await rig.swarm("service scale second=2");
     assert.match((await found())[0]?.Cause ?? "", /run two database servers on rows/);
   });
 

@@ -1,72 +1,117 @@
 /**
- * Keeps a replica of a known database off the files that another replica of its service serves. The guard on specs
- * (`contract/second-server.ts`) cannot know whether replicas will meet on a node, or that a node's volume is a share.
+ * Keeps a known database's server off the files that another one serves, of its own service or of another. The guard on specs
+ * (`contract/second-server.ts`) cannot know whether servers will meet on a node, or that a node's volume is a share.
  */
 import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import { sharesWith } from "../../../contract/second-server.ts";
 import { unreportedSources } from "../../../model/data/bind-sources.ts";
-import { oneServerFiles } from "../../../model/data/database-servers.ts";
+import { commonDatabaseFiles } from "../../../model/data/database-servers.ts";
 import { isOff } from "../../../model/task-state.ts";
-import type { Node, Task } from "../../../proto/generated.ts";
-import type { VolumeUser } from "../cluster-facts.ts";
-import { isDatabaseServer, localKey, sharedKey, type NodeInfo } from "../node-info.ts";
+import type { Annotations, Node, Task } from "../../../proto/generated.ts";
+import type { ClusterFacts } from "../cluster-facts.ts";
+import { databaseKey, isActive, isDatabaseServer, type NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
-/** The task's database files, unless its service lets several servers use them. */
-function filesOf(task: Task, { facts }: NodeInfo): ReturnType<typeof oneServerFiles> {
-  // The task of a forecast has the labels of a spec that is not stored yet.
-  if (oneServerFiles(task, { annotations: task.serviceAnnotations }).length === 0) return [];
-  return oneServerFiles(task, facts.serviceSpec(task.serviceId));
+/** A server that keeps the task off its files. */
+interface Rival {
+  readonly server: Task;
+  /** The task's source with those files. */
+  readonly source: string;
 }
 
-/** The servers of other slots that are registered under `key`. The stop rule orders the tasks of one slot. */
-function rivalsAt(task: Task, { id, use }: NodeInfo, key: string): IteratorObject<VolumeUser> {
-  return use
-    .of(key)
-    .values()
-    .filter(({ slot, nodeId }) => (slot || nodeId) !== (task.slot || id));
-}
+const serviceNameOf = ({ serviceAnnotations }: Task): string => serviceAnnotations?.name ?? "";
 
-/**
- * Whether another server may run on these files, with `isShareOn` true for its node or for this one. One node is enough: a
- * file server has on its own disk what the others mount.
- */
-function meetsOnShare(
-  task: Task,
-  info: NodeInfo,
-  { key, source }: ReturnType<typeof oneServerFiles>[number],
-  isShareOn: (nodeId: string) => boolean,
-): boolean {
-  if (source.includes(".Node.")) return false;
-  return rivalsAt(task, info, sharedKey(task, key)).some(
-    ({ nodeId }) => !isOff(info.facts.node(nodeId)) && (isShareOn(info.id) || isShareOn(nodeId)),
+/** Whether a label of either service lets both run servers on the same files. */
+function areAllowed(task: Task, server: Task, facts: ClusterFacts): boolean {
+  const allows = (annotations: Annotations | null | undefined, other: Task): boolean =>
+    sharesWith({ Labels: annotations?.labels ?? {} }, serviceNameOf(other));
+  return (
+    // The task of a forecast has the labels of a spec that is not stored yet.
+    allows(task.serviceAnnotations, server) ||
+    allows(facts.serviceSpec(task.serviceId)?.annotations, server) ||
+    allows(facts.serviceSpec(server.serviceId)?.annotations, task)
   );
 }
 
 /**
- * The source on which the task would be a second server if it ran on that node; undefined if there is none.
+ * The stop rule orders the tasks of one slot, and makes a server wait for another service's that is stopping. A job may
+ * take its turn on a database's files, as for an upgrade, while the database's task waits for it on the node.
+ */
+function areRivals(task: Task, { id, facts }: NodeInfo, server: Task, nodeId: string): boolean {
+  const isOther =
+    server.serviceId === task.serviceId
+      ? (server.slot || nodeId) !== (task.slot || id)
+      : isActive(server) && !server.jobIteration && !task.jobIteration;
+  return isOther && !areAllowed(task, server, facts);
+}
+
+/** The first rival that is registered under `key` on a node for which `isNear` holds. */
+function rivalAt(
+  task: Task,
+  info: NodeInfo,
+  key: string,
+  isNear: (nodeId: string) => boolean = () => true,
+): Task | undefined {
+  return info.use
+    .of(key)
+    .values()
+    .find(({ server, nodeId }) => server && areRivals(task, info, server, nodeId) && isNear(nodeId))
+    ?.server;
+}
+
+/**
+ * A server that may run on the task's files from any node, with `isShareOn` true for its node or for this one. One node is
+ * enough: a file server has on its own disk what the others mount.
+ */
+function rivalOnShare(
+  task: Task,
+  info: NodeInfo,
+  key: string,
+  isShareOn: (nodeId: string) => boolean,
+): Task | undefined {
+  if (key.includes(".Node.")) return undefined;
+  return rivalAt(
+    task,
+    info,
+    databaseKey(task, key),
+    (nodeId) => !isOff(info.facts.node(nodeId)) && (isShareOn(info.id) || isShareOn(nodeId)),
+  );
+}
+
+/**
+ * The server beside which the task would be a second one if it ran on that node; undefined if there is none.
  * @param shares the task's `ClusterFacts.possibleShares`. Servers on other nodes are looked at only for these.
  */
-function takenSource(task: Task, info: NodeInfo, shares: readonly string[]): string | undefined {
-  return filesOf(task, info).find((files) => {
-    const { key, source } = files;
-    if (rivalsAt(task, info, localKey(task, key, info.id)).some(() => true)) return true;
+function knownRival(task: Task, info: NodeInfo, shares: readonly string[]): Rival | undefined {
+  for (const { key, source } of commonDatabaseFiles(task)) {
     const isShareOn = (nodeId: string): boolean =>
       info.facts.sharesOn(task, nodeId).includes(source);
-    return shares.includes(source) && meetsOnShare(task, info, files, isShareOn);
-  })?.source;
+    const server =
+      rivalAt(task, info, databaseKey(task, key, info.id)) ??
+      (shares.includes(source) ? rivalOnShare(task, info, key, isShareOn) : undefined);
+    if (server) return { server, source };
+  }
+  return undefined;
+}
+
+/** How a user lets both servers write. */
+function labelFor({ server }: Rival): string {
+  return `set the label ${SHARES_DATA_LABEL}=${serviceNameOf(server)}`;
 }
 
 function unreportedOn(task: Task, { facts }: NodeInfo, node: Node | undefined): readonly string[] {
   return node ? unreportedSources(task, facts.serviceSpec(task.serviceId) ?? null, node) : [];
 }
 
-/** The source on which the task may be a second server, because this node or another server's has not said whether it is a share. */
-function unclearSource(task: Task, info: NodeInfo): string | undefined {
-  return filesOf(task, info).find((files) =>
-    meetsOnShare(task, info, files, (nodeId) =>
-      unreportedOn(task, info, info.facts.node(nodeId)).includes(files.source),
-    ),
-  )?.source;
+/** The server that may have the same files as the task, because this node or its own has not said whether they are on a share. */
+function possibleRival(task: Task, info: NodeInfo): Rival | undefined {
+  for (const { key, source } of commonDatabaseFiles(task)) {
+    const server = rivalOnShare(task, info, key, (nodeId) =>
+      unreportedOn(task, info, info.facts.node(nodeId)).includes(source),
+    );
+    if (server) return { server, source };
+  }
+  return undefined;
 }
 
 export const databaseServerFilter: Filter = {
@@ -75,19 +120,21 @@ export const databaseServerFilter: Filter = {
   prepare(task) {
     if (!isDatabaseServer(task)) return undefined;
     let shares: readonly string[] | undefined;
-    return (info) =>
-      takenSource(task, info, (shares ??= info.facts.possibleShares(task))) === undefined;
+    return (info) => !knownRival(task, info, (shares ??= info.facts.possibleShares(task)));
   },
   shortages(task, info) {
-    const source = takenSource(task, info, info.facts.possibleShares(task));
-    if (source === undefined) return [];
-    const name = info.facts.serviceSpec(task.serviceId)?.annotations?.name ?? "";
+    const rival = knownRival(task, info, info.facts.possibleShares(task));
+    if (!rival) return [];
+    const [name, other] = [serviceNameOf(task), serviceNameOf(rival.server)];
+    const isOwn = rival.server.serviceId === task.serviceId;
     return [
       {
         what: "database files",
-        needed: `${source} without another server`,
-        available: "in use by another replica",
-        change: `run fewer replicas of ${name} (if all may write at once, set the label ${SHARES_DATA_LABEL}=${name}; {{.Task.Slot}} in a volume's name gives each its own, but starts the running ones empty)`,
+        needed: `${rival.source} without another server`,
+        available: `in use by ${isOwn ? "another replica" : other}`,
+        change: isOwn
+          ? `run fewer replicas of ${name} (if all may write at once, ${labelFor(rival)}; {{.Task.Slot}} in a volume's name gives each its own, but starts the running ones empty)`
+          : `stop ${other}, or mount another source in ${name} (if both may write at once, ${labelFor(rival)})`,
         cost: 2,
       },
     ];
@@ -106,21 +153,21 @@ export const unreportedDirectoryFilter: Filter = {
     return (info) => {
       const isLate = (node: Node): boolean => unreportedOn(task, info, node).length > 0;
       isAnyLate ??= Iterator.from(info.facts.nodes()).some(isLate);
-      return !(isAnyLate || isLate(info.node)) || unclearSource(task, info) === undefined;
+      return !(isAnyLate || isLate(info.node)) || !possibleRival(task, info);
     };
   },
   shortages(task, info) {
-    const source = unclearSource(task, info);
-    if (source === undefined) return [];
+    const rival = possibleRival(task, info);
+    if (!rival) return [];
+    const { source } = rival;
     const isLateHere = unreportedOn(task, info, info.node).includes(source);
     const node = isLateHere ? `node ${nameOf(info)}` : "the node of another replica";
-    const name = info.facts.serviceSpec(task.serviceId)?.annotations?.name ?? "";
     return [
       {
         what: "database files",
         needed: `a report on whether ${source} is a share`,
         available: `none from ${node}`,
-        change: `bring back or remove ${node} (if each node has its own ${source}, set the label ${SHARES_DATA_LABEL}=${name})`,
+        change: `bring back or remove ${node} (if each node has its own ${source}, ${labelFor(rival)})`,
         cost: 2,
       },
     ];

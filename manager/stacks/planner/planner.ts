@@ -24,7 +24,7 @@ import { returningProtection } from "./returning-protection.ts";
 import { checkNewVolumes, checkStorageTransfers, continuedLater } from "./selection.ts";
 import { isSetting } from "../../../contract/stack-settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
-import { findDuplicateWriters, type DuplicateWriters } from "./duplicate-writers.ts";
+import { findDuplicateWriters } from "./duplicate-writers.ts";
 import { withUpdateOrders } from "./update-order.ts";
 import { withVolumeNames } from "../../../compose/volume-names.ts";
 import { isDirectoryVolume } from "../../../contract/directory-volume.ts";
@@ -150,12 +150,13 @@ export function planDeployment(facts: Facts, choices: DeployChoices): Plan | Una
     ({ leftOver, isRename }) =>
       !handOver.includes(leftOver) && !(isRename && choices.handsOverRenamed),
   );
+  const servers = serversBeside(untouched);
   const duplicates = findDuplicateWriters(
     [...untouched.filter((spec) => !isStopped(spec)), ...likely.services],
     new Map([...match.namesakes, ...renamed]),
-    serversBeside(untouched),
+    servers,
   );
-  const isShared = ({ source, isAgreed }: DuplicateWriters): boolean =>
+  const isShared = ({ source, isAgreed }: SecondServer): boolean =>
     isAgreed || shared.includes(source) || shared.includes(ALL_VOLUMES);
   // Outside Compose mode, two services with one volume name may well have a copy each, on different nodes.
   const unconfirmed = duplicates.filter(
@@ -189,7 +190,7 @@ export function planDeployment(facts: Facts, choices: DeployChoices): Plan | Una
   // Consent to share a database's storage is stored in the spec, because the leader checks it now and at each later
   // start or scaling.
   const agreed = groupBy(
-    duplicates.filter((one) => one.isRefused && isShared(one)),
+    servers.filter((one) => !one.isAgreed && isShared(one)),
     (one) => one.service,
   );
   const wanted = withUpdateOrders(facts, inherited).map((spec) => {

@@ -119,6 +119,28 @@ describe("replicas of a database with one name for their files", () => {
     assert.deepEqual(cluster.nodes("db"), ["node1", "node1"]);
   });
 
+  for (const [where, mount, count] of [
+    ["a node's own directory", bind("/srv/db"), 2],
+    ["a share", bind("/mnt/db"), 1],
+  ] as const)
+    it(`also keep another service's server off their files on ${where}, until one has stopped`, async () => {
+      await openWithShare();
+      await cluster.report("/srv/db", "filled", "filled", "filled");
+      const { task } = replicas(mount);
+      const on = (...constraints: string[]) => ({
+        task: { ...task, placement: make("Placement", { constraints }) },
+      });
+      await cluster.add("db", 1, on("node.id==node1"));
+      await cluster.add("beside", 1, on("node.id==node1"));
+      await cluster.add("apart", 1, on("node.id==node2"));
+      assert.equal(["db", "beside", "apart"].flatMap((id) => cluster.running(id)).length, count);
+      assert.match(cluster.waiting("beside")?.status?.err ?? "", /uses the same files/);
+      for (const id of ["apart", "db"])
+        await cluster.harness.respec(id, (spec) => ({ ...spec, stopped: true }));
+      await cluster.pass(20);
+      assert.deepEqual(cluster.nodes("beside"), ["node1"]);
+    });
+
   it("all run if each has a node or a volume of its own", async () => {
     cluster = await RuleCluster.open(2, "wait");
     await cluster.add("db", 2, replicas(volume("rows")));
