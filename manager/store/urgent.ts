@@ -33,9 +33,14 @@ function freesSpace(change: Change, view: StoreView): boolean {
   return stored !== undefined && endsItsTasks(change.object, stored);
 }
 
-/** Whether a transaction may free disk space. The record of a stack only accompanies the removal of its services. */
+/**
+ * Whether a transaction may free disk space. The record of a stack only accompanies the removal of its services, and so
+ * do the writes of `left-behind.ts`.
+ */
 export function windsDown(changes: readonly Change[], view: StoreView): boolean {
-  const others = changes.filter(({ kind }) => kind !== "stack");
+  const removesService = changes.some((one) => one.kind === "service" && one.action === "remove");
+  const accompanying = removesService ? ["stack", "siteCertificate", "cluster"] : ["stack"];
+  const others = changes.filter(({ kind }) => !accompanying.includes(kind));
   return others.length > 0 && others.every((change) => freesSpace(change, view));
 }
 

@@ -16,6 +16,7 @@ describe("a store whose leader's disk is nearly full", () => {
   const REFUSED = { code: "exhausted" };
   let clock: SimClock;
   let store: Store;
+  let raft: LocalRaft;
 
   const ask = (build: Build): Promise<void> => store.update(build, undefined, true);
   const scale =
@@ -36,7 +37,7 @@ describe("a store whose leader's disk is nearly full", () => {
   beforeEach(async () => {
     clock = new SimClock();
     store = new Store({ clock, random: new SeededRandom("urgent") });
-    const raft = new LocalRaft(store);
+    raft = new LocalRaft(store);
     store.attach(raft);
     await store.update((tx) => {
       for (const service of [web, other]) tx.create("service", service);
@@ -83,6 +84,29 @@ describe("a store whose leader's disk is nearly full", () => {
       tx.create("stack", make("Stack", { id: "app" }));
     });
     assert.equal(store.view.service.get(web.id), undefined);
+  });
+
+  it("removes a service that leaves a protected site and a damaged backup behind", async () => {
+    const sites = [make("Site", { name: "shop.test", port: 80 })];
+    const spec = { ...web.spec!, https: make("Https", { sites, password: "staff" }) };
+    const copies = [make("DamagedCopy", { backupId: "b1", nodeId: "n1" })];
+    raft.isNearlyFull = false;
+    await store.update((tx) => {
+      tx.create("cluster", make("Cluster", { id: "c1" }));
+      const backupDamage = make("BackupDamage", { copies });
+      tx.update("service", { ...tx.view.service.resolve(web.id), spec, backupDamage });
+    });
+    raft.isNearlyFull = true;
+    await assert.rejects(
+      ask((tx) => {
+        tx.remove("task", tx.view.task.resolve("t1"));
+        tx.update("cluster", tx.view.cluster.get("c1")!);
+      }),
+      REFUSED,
+    );
+    await ask(remove);
+    assert.equal(store.view.siteCertificate.get("shop.test")?.formerSites.length, 1);
+    assert.deepEqual(store.view.cluster.get("c1")?.damagedBackups, copies);
   });
 
   for (const [what, build] of [
