@@ -66,10 +66,10 @@ export function formerSitesAfter(
   changes: ServiceChanges,
 ): ReadonlyMap<string, readonly FormerSite[]> {
   const lists = new Map<string, readonly FormerSite[]>();
-  const storedAt = (name: string): readonly FormerSite[] =>
-    siteCertificate.get(name)?.formerSites ?? [];
+  const listAt = (name: string): readonly FormerSite[] =>
+    lists.get(name) ?? siteCertificate.get(name)?.formerSites ?? [];
   function put({ name, path }: Site, former?: FormerSite): void {
-    const old = lists.get(name) ?? storedAt(name);
+    const old = listAt(name);
     const others = old.filter((one) => one.path !== path);
     if (former || others.length < old.length)
       lists.set(name, former ? [...others, former] : others);
@@ -88,8 +88,11 @@ export function formerSitesAfter(
     // After a rollback under 0.6.0, only the service knows the sites that it has lost.
     const spec = own && ended && !next ? { ...own, https: ended } : own;
     if (!spec || !isProtected(spec)) continue;
-    for (const site of servedSites(spec))
-      if (!isTaken(site)) put(site, formerSiteOf(site.path, id, spec));
+    for (const site of servedSites(spec)) {
+      // The entry of an address that the service lost earlier may be from a later service, and so it stays.
+      const isNoted = spec !== own && listAt(site.name).some(({ path }) => path === site.path);
+      if (!isNoted && !isTaken(site)) put(site, formerSiteOf(site.path, id, spec));
+    }
   }
   return lists;
 }

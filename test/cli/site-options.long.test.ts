@@ -89,6 +89,29 @@ describe("the options of a project's sites", function () {
     await create("--https shop.test:80");
   });
 
+  it("are those of the site's last service, although an earlier one is removed after it", async () => {
+    const RANGES = "--https shop.test:80 --https-allow 10.0.0.0/8";
+    await rig.swarm("service create -d --name early app:1");
+    await rig.swarm(`service update -d ${RANGES} early`);
+    await rig.swarm("service rollback -d early");
+    await create(`${RANGES} --https-password staff`);
+    await rig.swarm("service rm loose");
+    await rig.swarm("service rm early");
+    assertMentions(await create(RANGES, 1), PASSWORD, "at service loose");
+  });
+
+  it("stay ended after down for a service that has moved to a path below its site", async () => {
+    await rig.up(web(), `${SITE} --https-option web.password=staff`);
+    await rig.up(web(), "--https web=shop.test/app:80");
+    await rig.up(web(), "--https-option web.password=");
+    await rig.swarm("stack rm shop");
+    for (const other of ["shop.test", "shop.test/admin"])
+      assert.match(await rig.up(web(), `--https web=${other}:80`, 1), /had in stack shop/);
+    await rig.up(web());
+    assert.equal(await rig.labels("skep.https"), "shop_web=shop.test/app:80");
+    assert.deepEqual(await protection(), ["", ""]);
+  });
+
   it("are demanded of a service that its stack's record has forgotten", async () => {
     await rig.up(web(), `${SITE} ${LOCK}`);
     await rig.swarm("stack rm shop");
