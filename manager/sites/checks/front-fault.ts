@@ -33,8 +33,7 @@ export function untrustedGuardFault(site: string): FrontFault {
 /**
  * The fault that a site check's reply shows, if any. A TCP load balancer opens its own connection, so Caddy sees
  * another source port than the leader used. Most routers keep the port. An outbound NAT gateway may not, but its
- * address is public and differs from the called one. A changed port gives only a warning, because a router may
- * rewrite the connections from its own network, such as the leader's, and pass on those of visitors unchanged.
+ * address is public and differs from the called one.
  * @param called the address from DNS
  */
 export function frontFaultOf(
@@ -48,8 +47,8 @@ export function frontFaultOf(
   if (headers["skep-proxy"] === "hidden")
     return isRelayed
       ? fault(
-          `the ranges of ${site} probably admit anybody who writes an allowed address into X-Forwarded-For, and refuse all others, because the trusted proxy in front does not pass on its visitors' addresses. If that is a router, take its address out of the trusted ranges`,
-          false,
+          `the ranges of ${site} admit anybody who writes an allowed address into X-Forwarded-For, and refuse all others, because the trusted proxy in front does not pass on its visitors' addresses`,
+          true,
         )
       : undefined;
   const isRefused = headers["skep-proxy"] === "refused";
@@ -61,6 +60,7 @@ export function frontFaultOf(
     );
   if (!isRelayed || !(peer === called || PRIVATE.check(peer, isIPv6(peer) ? "ipv6" : "ipv4")))
     return undefined;
+  // Only a warning, since a router may relay the leader's request but not those of visitors.
   return fault(
     `the ranges of ${site} probably ${effect}, because a server in front relays connections without the visitors' addresses`,
     false,

@@ -101,19 +101,19 @@ describe("the leader's check of a site with ranges, in real Caddy", function () 
   it("finds a trusted TCP balancer without the PROXY protocol, also if the leader is trusted too", async () => {
     for (const trusted of [`${BALANCER}/32`, ALL])
       for (const acceptsProxyProtocol of [false, true])
-        assert.deepEqual(await verdict(tcp(), trusted, { acceptsProxyProtocol }), WARNED);
+        assert.deepEqual(await verdict(tcp(), trusted, { acceptsProxyProtocol }), REFUSED);
   });
 
   it("finds one on the leader's own node", async () => {
     for (const acceptsProxyProtocol of [false, true])
       assert.deepEqual(
         await verdict(tcp({ from: LEADER }), `${LEADER}/32`, { acceptsProxyProtocol }),
-        WARNED,
+        REFUSED,
       );
   });
 
   it("finds a CDN that names no visitor, and one that is not trusted", async () => {
-    assert.deepEqual(await verdict(ending({ namesClient: false }), ALL), WARNED);
+    assert.deepEqual(await verdict(ending({ namesClient: false }), ALL), REFUSED);
     assert.deepEqual(await verdict(ending(), ""), REFUSED);
     assert.deepEqual(await verdict(ending(), "198.51.100.0/24"), REFUSED);
   });

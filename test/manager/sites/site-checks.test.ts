@@ -325,7 +325,7 @@ describe("the leader's visits of sites", () => {
     assert.deepEqual(states, ["ready", "ready", "ready", "warning,site-visitors-unknown"]);
   });
 
-  it("only warn if a trusted router changes the leader's port, since visitors may get through", async () => {
+  it("report a site as failing if a trusted balancer names no visitor", async () => {
     await setOptions({ allow: ["192.0.2.0/24"] });
     addresses = ["198.51.100.1"];
     page = ({ url }) => {
@@ -334,7 +334,7 @@ describe("the leader's visits of sites", () => {
       return { ...OK, headers, localPort: 40_000 };
     };
     await lead();
-    assert.equal(shown(), "warning,site-visitors-unknown");
+    assert.equal(shown(), "failing,site-visitors-unknown");
   });
 
   it("find a balancer that the ranges admit, although the application answers with an error", async () => {
