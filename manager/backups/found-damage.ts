@@ -132,6 +132,33 @@ export async function noteMarks(
   }
 }
 
+/**
+ * Moves the damage record of `file` from the cluster's list to its service, if that was created again and its list has
+ * room. Returns whether it has moved.
+ */
+export function returnDamage(
+  file: StoredBackup,
+  { store }: DataModules,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const move = (tx: Transaction): boolean => {
+    const maker = makerOf(tx.view, file);
+    const left = damagedCopiesOf(tx.view, "");
+    const copy = left.find((one) => isCopyOf(one, file));
+    if (!maker || !copy) return false;
+    const own = damagedCopiesOf(tx.view, maker.id);
+    if (own.length >= DAMAGED_COPIES_MAX.service) return false;
+    write(tx, maker.id, [...own, copy]);
+    write(
+      tx,
+      "",
+      left.filter((one) => one !== copy),
+    );
+    return true;
+  };
+  return store.update(move, decidedBy("a damaged backup", signal));
+}
+
 /** Stores why `copy` could not be repaired. An empty `obstacle` means that it is sound or gone, and removes its record. */
 export async function noteRepair(
   serviceId: string,

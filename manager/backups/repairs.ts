@@ -16,11 +16,13 @@ import {
   listsWithDamage,
   makerOf,
   noteRepair,
+  returnDamage,
 } from "./found-damage.ts";
 import { areInUse, unlessInUse } from "./background-work.ts";
 import { OFFSITE } from "./offsite/copies.ts";
 import { needsConversion } from "./old-backups.ts";
 import { repairFile } from "./repair-file.ts";
+import { ownNamesOf } from "./retention-state.ts";
 
 /** The delay after a failed attempt doubles between these. An attempt may read whole backups. */
 const RETRY_MS = { min: 60_000, max: 6 * 3_600_000 };
@@ -125,6 +127,8 @@ export async function repairBackups(
   for (const [name, own] of byName) {
     const catalog = await findBackups(modules, name, signal);
     for (const copy of own) {
+      const file = catalog.backups.find((one) => isCopyOf(copy, one));
+      if (serviceId === "" && file && (await returnDamage(file, modules, signal))) continue;
       const obstacle = await repairCopy(serviceId, copy, catalog, modules, signal);
       // The repair has yielded to a backup or restore. That is not a failure, so nothing is recorded.
       if (obstacle !== "" && areInUse(modules.store.view, serviceId)) return;
@@ -134,12 +138,18 @@ export async function repairBackups(
 }
 
 /**
- * A fingerprint of what may change a repair's result: the damaged copies, the last backup and the ready nodes. A change
- * resets the backoff.
+ * A fingerprint of what may change a repair's result: the damaged copies, the last backup, the ready nodes, and the
+ * services that have taken the names of removed ones. A change resets the backoff.
  */
 function circumstancesOf(view: StoreView, serviceId: string): string {
+  const copies = damagedCopiesOf(view, serviceId);
+  const names = new Set(copies.map(({ backupId }) => parseBackupId(backupId)?.service));
+  const recreated = [...(serviceId === "" ? view.service.all() : [])].filter((one) =>
+    ownNamesOf(view, one).some((name) => names.has(name)),
+  );
   return JSON.stringify([
-    damagedCopiesOf(view, serviceId).map(({ backupId, nodeId }) => [backupId, nodeId]),
+    copies.map(({ backupId, nodeId }) => [backupId, nodeId]),
+    recreated.map(({ id }) => id),
     view.service.get(serviceId)?.backupStatus?.madeAtMs,
     [...view.node.all()].map(({ id, status }) => [id, status?.state === NodeState.READY]),
   ]);

@@ -284,6 +284,29 @@ describe("a damaged set", function () {
         await world.mustRestore(set);
       });
 
+  it("is reported for its service again once that is created again", async () => {
+    await open(["m1"]);
+    const set = await world.save();
+    await spoilAndRead(set);
+    const { spec } = db();
+    await world.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c1" })));
+    await world.store.update((tx) => tx.remove("service", db()));
+    const ofRemoved = () => damagedCopiesOf(world.store.view, "");
+    const life = new AbortController();
+    const loop = runRepairs(world.modules, life.signal).catch(() => {});
+    try {
+      await world.clock.advance(10_000);
+      await eventually("its repair has failed", () => Boolean(ofRemoved()[0]?.obstacle));
+      await world.store.update((tx) => tx.create("service", make("Service", { id: "db2", spec })));
+      await world.clock.advance(10_000);
+      await eventually("the service has it", () => finding().startsWith(set.id));
+    } finally {
+      life.abort();
+      await loop;
+    }
+    assert.deepEqual(ofRemoved(), []);
+  });
+
   for (const isTree of [true, false])
     it(`of ${isTree ? "trees" : "archives"} does not return if it is deleted during its repair`, async () => {
       await open(["m1", "m2"]);
