@@ -66,7 +66,9 @@ export class Membership implements MembershipApi {
   /** Refuses a manager of an older version that would lose data already in use. */
   #mustStoreAll(storable: string): void {
     const { view, baseline } = this.#modules.store;
-    const [used] = inUse(new Set(unstorable(storable, baseline)), view);
+    // Former sites never expire, so they would keep an older manager out for good. The other managers go on storing them.
+    const keys = new Set(unstorable(storable, baseline));
+    const [used] = inUse(keys, view, "SiteCertificate.formerSites");
     if (!used) return;
     const [key, where] = used;
     throw failedPrecondition(

@@ -74,8 +74,13 @@ export function unstorableFields(
 /**
  * The `keys` that are in use in a specification or as a kind of object, each with an example. The swarm's encryption counts
  * too: without that field, the nodes would return to plain text.
+ * @param except the name of a field that does not count
  */
-export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap<FieldKey, string> {
+export function inUse(
+  keys: ReadonlySet<FieldKey>,
+  view: StoreView,
+  except: string = "",
+): ReadonlyMap<FieldKey, string> {
   const used = new Map<FieldKey, string>();
   // Tasks only contain copies of their services' specifications.
   for (const kind of KINDS.filter((one) => one !== "task"))
@@ -88,7 +93,9 @@ export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap
         "StoreObject",
         toStoreObject(kind, { ...specified, ...kept } as typeof object),
         keys,
-        ({ key }) => used.set(key, `${nounOf(kind)} ${object.id}`),
+        ({ key, name }) => {
+          if (name !== except) used.set(key, `${nounOf(kind)} ${object.id}`);
+        },
       );
     }
   return used;

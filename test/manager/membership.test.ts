@@ -126,4 +126,13 @@ describe("membership", () => {
     await assert.rejects(join(older), wouldLose);
     await join();
   });
+
+  it("admits a manager of 0.6.0 although a former site is stored", async () => {
+    const { store, group, join } = await open(MANAGER, MANAGER);
+    const record = make("SiteCertificate", { id: "shop.test", formerSites: [make("FormerSite")] });
+    await store.update((tx) => tx.create("siteCertificate", record));
+    await join([...BASELINE_FIELDS].join(" "));
+    assert.equal(store.view.siteCertificate.get("shop.test")?.formerSites.length, 1);
+    assert.deepEqual(group.removed, []);
+  });
 });
