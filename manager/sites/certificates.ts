@@ -55,6 +55,13 @@ function recordOf({ siteCertificate }: StoreView, id: string): SiteCertificate {
   return siteCertificate.get(id) ?? make("SiteCertificate", { id });
 }
 
+/** Whether the record is kept for its former sites, and has nothing left that could expire. */
+function hasOnlyFormerSites(record: SiteCertificate): boolean {
+  const { formerSites, key, order, retryAtMs, failures, reach, visits } = record;
+  const hasHistory = retryAtMs > 0 || failures > 0 || reach !== null || visits.length > 0;
+  return formerSites.length > 0 && key === "" && order === null && !hasHistory;
+}
+
 class Certificates implements Controller {
   /** Services are not watched: a new site changes the proxy's status, and only then can the proxies answer its challenge. */
   readonly kinds = ["proxy", "siteCertificate"] as const;
@@ -259,14 +266,15 @@ class Certificates implements Controller {
       store.view.service.by("site", name).size === 0 && !this.#busy.has(name);
     for (const name of this.#calledAt.keys()) if (isUnused(name)) this.#calledAt.delete(name);
     await store.update((tx) => {
-      const unused = [...tx.view.siteCertificate.all()].filter(({ id }) => isUnused(id));
+      const unused = [...tx.view.siteCertificate.all()].filter(
+        (one) => !hasOnlyFormerSites(one) && isUnused(one.id),
+      );
       const endOf = (one: SiteCertificate): number => Math.max(one.expiresAtMs, one.retryAtMs);
       for (const [at, record] of unused.toSorted((a, b) => endOf(b) - endOf(a)).entries()) {
         if (at < NAMES_MAX && endOf(record) >= clock.now()) continue;
         const { id, meta, formerSites } = record;
-        const rest = make("SiteCertificate", { id, meta, formerSites });
         if (formerSites.length === 0) tx.remove("siteCertificate", record);
-        else if (!isDeepStrictEqual(rest, record)) tx.update("siteCertificate", rest);
+        else tx.update("siteCertificate", make("SiteCertificate", { id, meta, formerSites }));
       }
     }, signal);
   }

@@ -13,6 +13,7 @@ import {
 import { runCertificates } from "../../../manager/sites/certificates.ts";
 import type { Answer, CallName } from "../../../manager/sites/name-check.ts";
 import { Store } from "../../../manager/store/store.ts";
+import { Table } from "../../../manager/store/table.ts";
 import { withSiteParts } from "../../../model/sites.ts";
 import { make } from "../../../proto/codec.ts";
 import { eventually } from "../../fakes/eventually.ts";
@@ -399,6 +400,36 @@ describe("the certificates of sites", () => {
     await store.update((tx) => tx.remove("service", tx.view.service.resolve("web")));
     await after(91 * DAY_MS, "its key is gone", () => record()?.key === "");
     assert.deepEqual(record()?.formerSites[0]?.spec?.https?.allow, ["10.0.0.0/8"]);
+  });
+
+  it("do not compare the records that have only former sites on each pass", async () => {
+    const formerSites = [make("FormerSite")];
+    await store.update((tx) =>
+      tx.create("siteCertificate", make("SiteCertificate", { id: "old.test", formerSites })),
+    );
+    const old = store.view.siteCertificate.get("old.test")!;
+    const counts = { listed: 0, compared: 0 };
+    const watched = {
+      ...old,
+      get expiresAtMs() {
+        counts.compared++;
+        return old.expiresAtMs;
+      },
+    };
+    const { all } = Table.prototype;
+    Table.prototype.all = function* () {
+      for (const one of all.call(this)) {
+        if (one === old) counts.listed++;
+        yield one === old ? watched : one;
+      }
+    };
+    try {
+      await lead();
+      await eventually("the record is listed", () => counts.listed > 0);
+    } finally {
+      Table.prototype.all = all;
+    }
+    assert.equal(counts.compared, 0);
   });
 
   for (const [acmeDirectory, port, code] of [
