@@ -41,7 +41,7 @@ export interface SecondServer {
 /** The storage on which both would run a database server; undefined if there is none. */
 function commonStorage(spec: ServiceSpec, other: ServiceSpec): string | undefined {
   const source = commonSource(spec, other);
-  return source && !areKeptApart(spec, other) ? source : undefined;
+  return source && (isShare(spec, source) || !areKeptApart(spec, other)) ? source : undefined;
 }
 
 /** Whether `service` does not run yet, and starts only once `job` has completed, as after an upgrade of its files. */

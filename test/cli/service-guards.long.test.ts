@@ -279,6 +279,16 @@ describe("the leader's guards", function () {
     assert.match((await found())[0]?.Cause ?? "", /run two database servers on rows/);
   });
 
+  it("refuses two services on one share, although constraints keep them on different nodes", async () => {
+    const on = (role: string): string =>
+      `deploy: { placement: { constraints: [node.role==${role}] } }`;
+    const volumes = `volumes: { rows: { driver_opts: { type: nfs, device: ":/rows" } } }`;
+    await assert.rejects(
+      rig.up(pg("db", on("manager")) + pg("db2", on("worker")) + volumes),
+      /at once|two database servers/,
+    );
+  });
+
   it("refuses replicas that would run servers on one share, also on different nodes", async () => {
     const create = `service create -d --no-resolve-image --name db --mount src=rows,dst=${DATA},volume-opt=type=nfs,volume-opt=device=:/rows`;
     const refused = { reason: "second-writer" } as const;

@@ -2,11 +2,13 @@
  * Keeps a known database's server off the files that another one serves, of its own service or of another. The guard on specs
  * (`contract/second-server.ts`) cannot know whether servers will meet on a node, or that a node's volume is a share.
  */
-import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import { sharesWith } from "../../../contract/second-server.ts";
 import { unreportedSources } from "../../../model/data/bind-sources.ts";
 import { commonDatabaseFiles } from "../../../model/data/database-servers.ts";
-import { isOff } from "../../../model/task-state.ts";
+import { waitsForDependency } from "../../../model/replacement-phase.ts";
+import { isStoppedOrAtZero } from "../../../model/scale.ts";
+import { isOff, isRunning } from "../../../model/task-state.ts";
 import type { Annotations, Node, Task } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";
 import { databaseKey, isActive, isDatabaseServer, type NodeInfo } from "../node-info.ts";
@@ -33,16 +35,33 @@ function areAllowed(task: Task, server: Task, facts: ClusterFacts): boolean {
   );
 }
 
-/**
- * The stop rule orders the tasks of one slot, and makes a server wait for another service's that is stopping. A job may
- * take its turn on a database's files, as for an upgrade, while the database's task waits for it on the node.
- */
+const isCompose = ({ serviceAnnotations }: Task): boolean =>
+  serviceAnnotations?.labels[COMPOSE_LABEL] === "true";
+
+/** Whether the server's service has given its files up. The stop rule then makes the next server wait for it on the node. */
+function isFormer(server: Task, facts: ClusterFacts): boolean {
+  const spec = facts.serviceSpec(server.serviceId);
+  if (!spec || isStoppedOrAtZero({ spec, loadScale: null })) return true;
+  const kept = commonDatabaseFiles({ spec: spec.task }).map(({ key }) => key);
+  return !commonDatabaseFiles(server).some(({ key }) => kept.includes(key));
+}
+
+/** Whether the task has to keep away from the server of another service. */
+function excludes(server: Task, task: Task, facts: ClusterFacts): boolean {
+  // The guard on specs refuses such a pair in Compose mode. Its forecasts would take a renamed service for a second one.
+  if (isCompose(server) || isCompose(task)) return false;
+  // A job may take its turn on the files, as for an upgrade, while the database's task waits for it on the node.
+  if (server.jobIteration && waitsForDependency(task)) return false;
+  if (task.jobIteration) return [...facts.slotOf(server)].some(isRunning);
+  return isActive(server) || !isFormer(server, facts);
+}
+
+/** The stop rule orders the tasks of one slot. */
 function areRivals(task: Task, { id, facts }: NodeInfo, server: Task, nodeId: string): boolean {
-  const isOther =
-    server.serviceId === task.serviceId
-      ? (server.slot || nodeId) !== (task.slot || id)
-      : isActive(server) && !server.jobIteration && !task.jobIteration;
-  return isOther && !areAllowed(task, server, facts);
+  if (areAllowed(task, server, facts)) return false;
+  return server.serviceId === task.serviceId
+    ? (server.slot || nodeId) !== (task.slot || id)
+    : excludes(server, task, facts);
 }
 
 /** The first rival that is registered under `key` on a node for which `isNear` holds. */
@@ -139,7 +158,7 @@ export const databaseServerFilter: Filter = {
       },
     ];
   },
-  explain: (count) => `another replica's database server uses the same files on ${nodes(count)}`,
+  explain: (count) => `another database server uses the same files on ${nodes(count)}`,
 };
 
 /** Holds a further server back until its node, and those of the other servers, have said whether its directory is a share. */
@@ -161,7 +180,7 @@ export const unreportedDirectoryFilter: Filter = {
     if (!rival) return [];
     const { source } = rival;
     const isLateHere = unreportedOn(task, info, info.node).includes(source);
-    const node = isLateHere ? `node ${nameOf(info)}` : "the node of another replica";
+    const node = isLateHere ? `node ${nameOf(info)}` : "the node of another server";
     return [
       {
         what: "database files",
@@ -173,5 +192,5 @@ export const unreportedDirectoryFilter: Filter = {
     ];
   },
   explain: (count) =>
-    `not yet reported whether another replica's database server has the same directory on ${nodes(count)}`,
+    `not yet reported whether another database server has the same directory on ${nodes(count)}`,
 };

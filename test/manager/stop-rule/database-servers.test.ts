@@ -110,7 +110,7 @@ describe("replicas of a database with one name for their files", () => {
     cluster = await RuleCluster.open(1, "wait");
     await cluster.add("db", 2, replicas(volume("rows")));
     assert.deepEqual(cluster.nodes("db"), ["node1"]);
-    assert.match(cluster.waiting("db")?.status?.err ?? "", /another replica's database server/);
+    assert.match(cluster.waiting("db")?.status?.err ?? "", /another database server/);
     await cluster.crash(cluster.running("db")[0]!);
     await cluster.pass(20);
     assert.deepEqual(cluster.nodes("db"), ["node1"]);
@@ -140,6 +140,28 @@ describe("replicas of a database with one name for their files", () => {
       await cluster.pass(20);
       assert.deepEqual(cluster.nodes("beside"), ["node1"]);
     });
+
+  it("keep another service's server off a share while the first one's node is silent", async () => {
+    await openWithShare();
+    const { task } = replicas(bind("/mnt/db"));
+    await cluster.add("db", 1, { task });
+    await cluster.add("beside", 1, { task });
+    await cluster.down(cluster.nodes("db")[0]!);
+    await cluster.pass(120);
+    assert.deepEqual(cluster.nodes("beside"), []);
+  });
+
+  it("keep a job's server off the files of a running one", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    await cluster.add("db", 1, replicas(volume("rows")));
+    const [server] = cluster.running("db");
+    const { store } = cluster.harness;
+    const nodes = new NodeSet(factsOf(store));
+    nodes.putNode(store.view.node.get("node1")!, [server!]);
+    const serviceAnnotations = make("Annotations", { name: "job" });
+    const job = { ...server!, serviceId: "job", serviceAnnotations, jobIteration: { index: 1 } };
+    assert.equal(databaseServerFilter.prepare(job)!(nodes.get("node1")!), false);
+  });
 
   it("all run if each has a node or a volume of its own", async () => {
     cluster = await RuleCluster.open(2, "wait");
@@ -195,7 +217,7 @@ describe("replicas of a database with one name for their files", () => {
     await cluster.down("node2", "evicted");
     await cluster.pass(60);
     assert.equal(cluster.nodes("db").filter((id) => id === "node1").length, 1);
-    assert.match(cluster.waiting("db")?.status?.err ?? "", /another replica's database server/);
+    assert.match(cluster.waiting("db")?.status?.err ?? "", /another database server/);
   });
 
   it("keep running where they have met already", async () => {
@@ -236,10 +258,7 @@ describe("replicas of a database with one name for their files", () => {
       await cluster.deploy("db", "postgres:18");
       await cluster.pass(900);
       assert.deepEqual([...counts], [count]);
-      assert.match(
-        cluster.status("db")?.message ?? "",
-        /^update paused .*another replica's database server/,
-      );
+      assert.match(cluster.status("db")?.message ?? "", /^update paused .*another database server/);
     });
 
   it("of a global service wait until the nodes, which are asked, have reported the share", async () => {
