@@ -416,7 +416,7 @@ describe("the certificates of sites", () => {
         return old.expiresAtMs;
       },
     };
-    const { all } = Table.prototype;
+    const all = Reflect.get(Table.prototype, "all");
     Table.prototype.all = function* () {
       for (const one of all.call(this)) {
         if (one === old) counts.listed++;
