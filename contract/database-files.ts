@@ -1,7 +1,7 @@
 /** Tells whether the database servers of two services may use the same files, also if a template names their storage. */
 import { ID_LENGTH } from "../lib/ids.ts";
 import type { ServiceSpec } from "./api/service-types.ts";
-import { databasesIn, keyOn } from "./database.ts";
+import { databasesIn, keyOn, type DataDirectory } from "./database.ts";
 import { isNamedBy } from "./views/storage.ts";
 
 export interface ServerFiles {
@@ -11,6 +11,7 @@ export interface ServerFiles {
   readonly source: string;
   /** Equal for the same files on one node. It keeps the actions whose values the spec does not tell, such as a node's name. */
   readonly key: string;
+  readonly directory: DataDirectory;
 }
 
 const ACTION = /\{\{(?:-\s)?([^{}]*?)(?:\s-)?\}\}/g;
@@ -39,13 +40,15 @@ function withServiceFields(source: string, { Name = "", Labels }: ServiceSpec): 
 
 const known = new WeakMap<ServiceSpec, readonly ServerFiles[]>();
 
-/** The files of the known database servers in all replicas of a service. */
+/** The files of the known database servers in all replicas of a service. Those on a volume with a device are listed under both names. */
 export function serverFilesOf(spec: ServiceSpec): readonly ServerFiles[] {
   return known.getOrInsertComputed(spec, () =>
     databasesIn(spec).flatMap(({ name: kind, data }) => {
       if (!data) return [];
-      const key = `${kind} ${keyOn(withServiceFields(data.source, spec), data)}`;
-      return { kind, source: data.source, key };
+      return [data.source, data.device].filter(Boolean).map((name) => {
+        const key = `${kind} ${keyOn(withServiceFields(name, spec), data)}`;
+        return { kind, source: data.source, key, directory: data };
+      });
     }),
   );
 }

@@ -6,6 +6,7 @@ import { tryOr } from "../lib/errno.ts";
 import { containersIn } from "./api/extra-containers.ts";
 import type { Mount, ServiceSpec } from "./api/service-types.ts";
 import { cleanPath } from "./bind-mount.ts";
+import { deviceOf } from "./local-volume.ts";
 import { AUTOSCALE } from "./options/autoscale.ts";
 
 interface Kind {
@@ -86,6 +87,8 @@ export interface Database {
 
 export interface DataDirectory {
   readonly source: string;
+  /** The {@link deviceOf} a volume, which is a second name for `source`; usually empty. */
+  readonly device: string;
   readonly target: string;
   /** The path of the data directory below the target; empty for the target itself. */
   readonly inner: string;
@@ -135,7 +138,8 @@ function dataOf(
     const [source, inner] = [cleanPath(mount.Source), directory.slice(target.length + 1)];
     const path = [VolumeOptions?.Subpath, inner].filter(Boolean).join("/");
     const key = `${placeOf(source, path)} ${kind.file?.exec(settings)?.[1] ?? ""}`;
-    return { source, target, inner, path, key };
+    const { Name: driver = "", Options: options } = VolumeOptions?.DriverConfig ?? {};
+    return { source, device: deviceOf(driver, options ?? {}), target, inner, path, key };
   }
   return undefined;
 }

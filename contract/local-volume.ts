@@ -1,6 +1,7 @@
 import type { Mount } from "./api/service-types.ts";
 
 import { fileTime } from "../lib/units.ts";
+import { cleanPath } from "./bind-mount.ts";
 
 /** Types of the driver `local` whose data is not on the node, or does not outlive a task. */
 const NOT_ON_DISK = /^(?:nfs|cifs|smb|ceph|glusterfs|davfs|fuse|tmpfs)/;
@@ -30,6 +31,19 @@ export function isLocalVolume(mount: VolumeMount): boolean {
 export function boundDirectory(options: Readonly<Record<string, string>>): string {
   const { o = "", device = "" } = options;
   return /(?:^|,)r?bind(?:,|$)/.test(o) && device.startsWith("/") ? device : "";
+}
+
+/**
+ * What a volume of the driver `local` mounts: a directory or disk of the node, or a file server's export. Volumes with the same
+ * device have the same files, whatever their names. Empty for an ordinary volume, a tmpfs or a plugin's volume.
+ */
+export function deviceOf(driver: string, options: Readonly<Record<string, string>>): string {
+  const { o = "", device = "" } = options;
+  const pathAt = device.indexOf("/");
+  if (pathAt < 0 || (driver !== "" && driver !== "local")) return "";
+  // NFS has its server before the path, or in the option `addr`.
+  const [, address = ""] = device.startsWith(":") ? (/(?:^|,)addr=([^,]+)/.exec(o) ?? []) : [];
+  return address + device.slice(0, pathAt) + cleanPath(device.slice(pathAt));
 }
 
 /** Whether the engine generated the name, for a mount without a source. */

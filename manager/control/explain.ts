@@ -11,8 +11,11 @@ import {
   type Service,
   type Task,
 } from "../../proto/generated.ts";
+import { serverFilesIn } from "../../model/data/database-servers.ts";
+import type { ServiceChanges } from "../../model/former-sites.ts";
 import { portName } from "../../model/port-name.ts";
 import { factsOf, type ClusterFacts } from "../scheduler/cluster-facts.ts";
+import { isFormerServer } from "../scheduler/filters/database-servers.ts";
 import { nameOf } from "../scheduler/filters/filter.ts";
 import { forecastService, type Forecast } from "../scheduler/forecast.ts";
 import { isActive, isDatabaseServer, NodeInfo } from "../scheduler/node-info.ts";
@@ -166,20 +169,28 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
   return { ...(await forecastTasks(modules, planned, call.signal)), quota };
 };
 
-/** What would become of the tasks of a service if it were stored as `planned`, and no other service changed. */
+/**
+ * What would become of the tasks of a service if it were stored as `planned`. Other services keep their tasks, except the
+ * database servers that give up their files.
+ * @param changes all services that are written or removed together with it
+ */
 export async function forecastTasks(
   modules: ControlModules,
   planned: Service,
   signal: AbortSignal,
+  changes: ServiceChanges = new Map([[planned.id, planned]]),
 ): Promise<PlanServiceResponse> {
   const { store } = modules;
   const { spec } = planned;
   assert(spec, "a planned service has a spec");
   const facts: ClusterFacts = {
     ...factsOf(store),
-    serviceSpec: (id) => (id === planned.id ? spec : store.view.service.get(id)?.spec),
+    serviceSpec: (id) => (changes.has(id) ? changes.get(id) : store.view.service.get(id))?.spec,
   };
   const nodes = await currentNodes(modules, new Set(), signal, facts);
+  for (const id of serverFilesIn(spec.task).length > 0 ? changes.keys() : [])
+    for (const task of id === planned.id ? [] : store.view.task.by("service", id))
+      if (isDatabaseServer(task) && isFormerServer(task, facts)) nodes.forget(task);
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
   if (spec.stopped) {
     const explanation = "it runs no tasks until it is started";

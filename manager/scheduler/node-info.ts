@@ -1,6 +1,8 @@
-import { isStoppingFirst, takesNoRoom } from "../../model/replacement-phase.ts";
+import { isStoppingFirst, takesNoRoom, waitsForDependency } from "../../model/replacement-phase.ts";
 import { commonSourcesOf, mayShareData } from "../../model/data/shared-data.ts";
-import { commonDatabaseFiles } from "../../model/data/database-servers.ts";
+import type { ServerFiles } from "../../contract/database-files.ts";
+import { isTemplated, serverFilesAt, serverFilesIn } from "../../model/data/database-servers.ts";
+import { taskScope } from "../../model/task-scope.ts";
 import { genericAmount, genericKind, reservationOf } from "../../model/reservation.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -13,7 +15,12 @@ import {
 } from "../../proto/generated.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
 import { FailureMemory } from "./failure-memory.ts";
-import { isPerSlot, volumeSources } from "../../model/data/volume-mounts.ts";
+import {
+  isPerNode,
+  isPerSlot,
+  nodeScopeOf,
+  volumeSources,
+} from "../../model/data/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
 /** What distinguishes a task from others of its service and version because of its local volumes; usually nothing. */
@@ -38,13 +45,25 @@ export function sharedKey({ serviceId }: Task, source: string): string {
 }
 
 /** Under this key, {@link VolumeUse} has the servers of all services on a database's files; with `nodeId`, only those on that node. */
-export function databaseKey(task: Task, key: string, nodeId = ""): string {
-  return `${nodeId}@${key.includes(".Service.") ? sharedKey(task, key) : key}`;
+export function databaseKey({ key }: ServerFiles, nodeId = ""): string {
+  return `${nodeId}@${key}`;
 }
 
-/** Whether the task serves a database from files that other replicas of its service could use too. */
+/** Whether the task serves a database from files that another task could use too. */
 export function isDatabaseServer(task: Task): boolean {
-  return commonDatabaseFiles(task).length > 0;
+  return serverFilesIn(task.spec).length > 0;
+}
+
+const filesOnAnyNode = new WeakMap<Task, readonly ServerFiles[]>();
+
+/** The files that the task's database servers have on that node. Templates are expanded for each node only if it matters. */
+export function serverFilesOn(task: Task, node: Node): readonly ServerFiles[] {
+  const files = serverFilesIn(task.spec);
+  if (!files.some(isTemplated)) return files;
+  const expand = (): readonly ServerFiles[] =>
+    serverFilesAt(task.spec, taskScope({ ...task, nodeId: node.id }, nodeScopeOf(node)));
+  const dependsOnNode = task.slot === 0 || files.some(({ key }) => isPerNode(key));
+  return dependsOnNode ? expand() : filesOnAnyNode.getOrInsertComputed(task, expand);
 }
 
 /** A task of a global service is counted on its node while it is pending, but must not keep others off its files yet. */
@@ -106,6 +125,8 @@ export class NodeInfo {
   readonly #stoppingFirst = new Map<string, number>();
   readonly #ports = new Map<string, number>();
   readonly #generic = new Map<string, number>();
+  /** The files of each database server, by task ID. They are kept, because their names may have the node's, which can change. */
+  readonly #serverFiles = new Map<string, readonly ServerFiles[]>();
 
   /** Records the tasks of this node, and of others, as users of volumes. */
   readonly use: VolumeUse;
@@ -252,8 +273,12 @@ export class NodeInfo {
 
   #useDatabaseFiles(task: Task, sign: 1 | -1): void {
     const user = { nodeId: this.id, readOnly: false, server: task };
-    for (const { key } of commonDatabaseFiles(task))
-      for (const id of [databaseKey(task, key), databaseKey(task, key, this.id)]) {
+    const files = this.#serverFiles.getOrInsertComputed(task.id, () =>
+      serverFilesOn(task, this.node),
+    );
+    if (sign < 0) this.#serverFiles.delete(task.id);
+    for (const one of files)
+      for (const id of [databaseKey(one), databaseKey(one, this.id)]) {
         if (sign > 0) this.use.add(id, task.id, user);
         else this.use.remove(id, task.id, this.id);
       }
@@ -290,6 +315,7 @@ function weighsTheSame(before: Task, after: Task): boolean {
     before.assignedGenericResources === after.assignedGenericResources &&
     before.volumes === after.volumes &&
     hasDatabaseFiles(before) === hasDatabaseFiles(after) &&
+    (waitsForDependency(before) === waitsForDependency(after) || !isDatabaseServer(after)) &&
     isStoppingFirst(before) === isStoppingFirst(after) &&
     before.desiredState <= TaskState.COMPLETE === after.desiredState <= TaskState.COMPLETE
   );

@@ -10,7 +10,7 @@ import {
   type Task,
   type TaskSpec,
 } from "../../proto/generated.ts";
-import { commonDatabaseFiles } from "./database-servers.ts";
+import { serverFilesIn } from "./database-servers.ts";
 import { hostPathOf, isSharedCopy, storageOf, type Site, type Storage } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { nodeScopeOf, volumeAt } from "./volume-mounts.ts";
@@ -42,7 +42,7 @@ export function bindSourcesOf({ spec }: Pick<Service, "spec">): readonly string[
 export function reportedPathsOf(service: Pick<Service, "spec">): readonly string[] {
   const { spec } = service;
   if (spec?.mode !== "global") return bindSourcesOf(service);
-  return commonDatabaseFiles({ spec: spec.task }).length > 0 ? pathsOf(taskMounts(spec.task)) : [];
+  return serverFilesIn(spec.task).length > 0 ? pathsOf(taskMounts(spec.task)) : [];
 }
 
 /** The directories above a path, without the root. */

@@ -3,7 +3,7 @@ import { SIDECARS, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts
 import { DEPENDS_LABEL, SCHEDULE_LABEL, STOPPED_LABEL } from "../../contract/api/labels.ts";
 import type * as Docker from "../../contract/api/service-types.ts";
 import { serverFilesOf, type ServerFiles } from "../../contract/database-files.ts";
-import { commonFilesOf, databaseFilesOf } from "../../contract/database.ts";
+import { databaseFilesOf } from "../../contract/database.ts";
 import { AUTOSCALE } from "../../contract/options/autoscale.ts";
 import { DEPENDENCIES } from "../../contract/options/values.ts";
 import { sharesWith } from "../../contract/second-server.ts";
@@ -11,6 +11,7 @@ import { make } from "../../proto/codec.ts";
 import type { ContainerSpec, Service, ServiceSpec, Task, TaskSpec } from "../../proto/generated.ts";
 import { containersOf } from "../containers.ts";
 import { nameOf } from "../owner.ts";
+import { expandName, type TemplateScope } from "../template.ts";
 import { isJob } from "../workload.ts";
 
 function templateOf({ image, command, args, env, mounts }: ContainerSpec): Docker.TaskTemplate {
@@ -68,30 +69,59 @@ export function servesDatabase({ spec }: Pick<Service, "spec">): boolean {
   return spec !== null && databaseFilesOf(serverSpecOf(spec)).length > 0;
 }
 
-type CommonFiles = ReturnType<typeof commonFilesOf>;
+const NO_FILES: readonly ServerFiles[] = [];
+const OWN_FILES = /\{\{[^{}]*\.Task\.(?:ID|Name)\b/;
 
-const NO_FILES: CommonFiles = [];
-const commonFiles = new WeakMap<TaskSpec, CommonFiles>();
+/** Leaves out the sources that give each task other files, and the groups of cluster volumes, which may. */
+function lastingFiles(files: readonly ServerFiles[]): readonly ServerFiles[] {
+  return files.filter(({ source, key }) => !source.startsWith("group:") && !OWN_FILES.test(key));
+}
 
-/** The files of the task's database servers that have the same name in the other replicas of its service. */
-export function commonDatabaseFiles({ spec: task }: Pick<Task, "spec">): CommonFiles {
+const filesBySpec = new WeakMap<TaskSpec, readonly ServerFiles[]>();
+
+/** The files of the task's database servers that another task could use too. Their templates are not expanded. */
+export function serverFilesIn(task: TaskSpec | null | undefined): readonly ServerFiles[] {
   if (!task) return NO_FILES;
-  return commonFiles.getOrInsertComputed(task, () =>
-    hasMounts(task)
-      ? commonFilesOf(serverSpecOf(make("ServiceSpec", { task }))).filter(
-          // Replicas may get different cluster volumes of a group.
-          ({ source }) => !source.startsWith("group:"),
-        )
-      : NO_FILES,
+  return filesBySpec.getOrInsertComputed(task, () =>
+    hasMounts(task) ? lastingFiles(databasesOf({ spec: make("ServiceSpec", { task }) })) : NO_FILES,
   );
 }
 
-/** The {@link commonDatabaseFiles} that only one replica may use at a time: all, unless the service's label allows more. */
+/** Whether a template is among what names these files. */
+export function isTemplated({ directory: { source, device, path } }: ServerFiles): boolean {
+  return `${source}${device}${path}`.includes("{{");
+}
+
+/** The container with the templates expanded that decide where its data is. A node expands none in a command. */
+function expanded(container: ContainerSpec, scope: TemplateScope): ContainerSpec {
+  const expand = (text: string): string => expandName(text, scope) ?? text;
+  const mounts = container.mounts.map(({ source, volume, ...mount }) => {
+    const entries = Object.entries(volume?.driver?.options ?? {});
+    const options = Object.fromEntries(entries.map(([name, value]) => [name, expand(value)]));
+    const driver = volume?.driver ? { ...volume.driver, options } : null;
+    return { ...mount, source: expand(source), volume: volume && { ...volume, driver } };
+  });
+  return { ...container, mounts, env: container.env.map(expand) };
+}
+
+/** {@link serverFilesIn} for the task and node of `scope`. Two servers on one node have equal keys if they name the same files. */
+export function serverFilesAt(task: TaskSpec | null, scope: TemplateScope): readonly ServerFiles[] {
+  if (!serverFilesIn(task).some(isTemplated)) return serverFilesIn(task);
+  return containersOf(task).flatMap((container) => {
+    const filesOf = (one: ContainerSpec): readonly ServerFiles[] =>
+      serverFilesOf({ TaskTemplate: templateOf(one) });
+    const [written] = lastingFiles(filesOf(container));
+    if (!written) return [];
+    return filesOf(expanded(container, scope)).map((one) => ({ ...one, source: written.source }));
+  });
+}
+
+/** The task's files that only one server may use at a time: all of {@link serverFilesIn}, unless the service's label allows more. */
 export function oneServerFiles(
-  task: Task,
+  task: Pick<Task, "spec">,
   spec: Pick<ServiceSpec, "annotations"> | null | undefined,
-): CommonFiles {
-  const files = commonDatabaseFiles(task);
+): readonly ServerFiles[] {
+  const files = serverFilesIn(task.spec);
   if (files.length === 0) return files;
   const { name, labels: Labels = {} } = spec?.annotations ?? {};
   return sharesWith({ Labels }, name) ? NO_FILES : files;

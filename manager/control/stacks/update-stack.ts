@@ -12,6 +12,7 @@ import {
   SwarmError,
 } from "../../../lib/errors.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
+import type { ServiceChanges } from "../../../model/former-sites.ts";
 import { isPending } from "../../../model/intent.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
 import { endedProtectionOf } from "../../../model/site-protection.ts";
@@ -31,13 +32,13 @@ import {
 import { asErrorCode } from "../../../proto/rpc-error.ts";
 import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
-import { checkServiceWrites } from "../../store/service-guards.ts";
+import { changesIn, checkServiceWrites } from "../../store/service-guards.ts";
 import { withReleaseStates } from "../../../model/release-state.ts";
 import { quotaChanges, usagesBefore, type Usages } from "../../store/quota.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import { flatMapSteps, type Steps } from "../../store/steps.ts";
-import type { Change, StoreView } from "../../store/tables.ts";
+import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { describeInSlices } from "../list.ts";
@@ -388,26 +389,27 @@ export const deployStack: Rpc<"deployStack"> = (modules, request, call) =>
 
 export const getStackOutcome: Rpc<"getStackOutcome"> = async (modules, request, call) => {
   const { store, clock } = modules;
-  let changes: readonly Change[] = [];
+  let changes: ServiceChanges = new Map();
   const done = await transact(modules, request, call, (build) =>
     store.check(function* (tx) {
       const built = yield* build(tx);
       // New secrets and configs do not count for the size: see `deployStack`.
       for (const { kind, object } of request.objects.filter(isNewFile).map(objectOf))
         tx.create(kind, { ...object, spec: null });
-      ({ changes } = tx);
+      changes = changesIn(tx);
       return built;
     }, call),
   );
   const usages: Usages = new Map();
   const forecasts: [string, PlanServiceResponse][] = [];
-  for (const change of request.withForecasts && done.refusals.length === 0 ? changes : []) {
-    if (change.kind !== "service" || change.action === "remove") continue;
+  for (const object of request.withForecasts && done.refusals.length === 0
+    ? changes.values()
+    : []) {
+    if (!object) continue;
     await clock.turn();
-    const { object } = change;
     const stored = store.view.service.get(object.id)?.spec ?? null;
     const quota = quotaChanges(store.view, object.spec, stored, usages).map(quotaMessage);
-    const tasks = await forecastTasks(modules, object, call.signal);
+    const tasks = await forecastTasks(modules, object, call.signal, changes);
     forecasts.push([nameOf(object), { ...tasks, quota }]);
   }
   return { ...done, forecasts: Object.fromEntries(forecasts) };

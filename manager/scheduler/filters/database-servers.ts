@@ -2,16 +2,23 @@
  * Keeps a known database's server off the files that another one serves, of its own service or of another. The guard on specs
  * (`contract/second-server.ts`) cannot know whether servers will meet on a node, or that a node's volume is a share.
  */
-import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import type { ServerFiles } from "../../../contract/database-files.ts";
 import { sharesWith } from "../../../contract/second-server.ts";
 import { unreportedSources } from "../../../model/data/bind-sources.ts";
-import { commonDatabaseFiles } from "../../../model/data/database-servers.ts";
+import { serverFilesIn } from "../../../model/data/database-servers.ts";
 import { waitsForDependency } from "../../../model/replacement-phase.ts";
 import { isStoppedOrAtZero } from "../../../model/scale.ts";
-import { isOff, isRunning } from "../../../model/task-state.ts";
+import { isOff } from "../../../model/task-state.ts";
 import type { Annotations, Node, Task } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";
-import { databaseKey, isActive, isDatabaseServer, type NodeInfo } from "../node-info.ts";
+import {
+  databaseKey,
+  isActive,
+  isDatabaseServer,
+  serverFilesOn,
+  type NodeInfo,
+} from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** A server that keeps the task off its files. */
@@ -35,25 +42,23 @@ function areAllowed(task: Task, server: Task, facts: ClusterFacts): boolean {
   );
 }
 
-const isCompose = ({ serviceAnnotations }: Task): boolean =>
-  serviceAnnotations?.labels[COMPOSE_LABEL] === "true";
-
 /** Whether the server's service has given its files up. The stop rule then makes the next server wait for it on the node. */
-function isFormer(server: Task, facts: ClusterFacts): boolean {
+export function isFormerServer(server: Task, facts: ClusterFacts): boolean {
   const spec = facts.serviceSpec(server.serviceId);
   if (!spec || isStoppedOrAtZero({ spec, loadScale: null })) return true;
-  const kept = commonDatabaseFiles({ spec: spec.task }).map(({ key }) => key);
-  return !commonDatabaseFiles(server).some(({ key }) => kept.includes(key));
+  const kept = serverFilesIn(spec.task).map(({ key }) => key);
+  return !serverFilesIn(server.spec).some(({ key }) => kept.includes(key));
+}
+
+/** Whether `task` starts only after `job`, which may take its turn on the files meanwhile, as for an upgrade. */
+function waitsFor(task: Task, job: Task, facts: ClusterFacts): boolean {
+  return waitsForDependency(task) && facts.awaitedJobs(task.serviceId).has(serviceNameOf(job));
 }
 
 /** Whether the task has to keep away from the server of another service. */
 function excludes(server: Task, task: Task, facts: ClusterFacts): boolean {
-  // The guard on specs refuses such a pair in Compose mode. Its forecasts would take a renamed service for a second one.
-  if (isCompose(server) || isCompose(task)) return false;
-  // A job may take its turn on the files, as for an upgrade, while the database's task waits for it on the node.
-  if (server.jobIteration && waitsForDependency(task)) return false;
-  if (task.jobIteration) return [...facts.slotOf(server)].some(isRunning);
-  return isActive(server) || !isFormer(server, facts);
+  if (waitsFor(task, server, facts) || waitsFor(server, task, facts)) return false;
+  return isActive(server) || !isFormerServer(server, facts);
 }
 
 /** The stop rule orders the tasks of one slot. */
@@ -85,14 +90,13 @@ function rivalAt(
 function rivalOnShare(
   task: Task,
   info: NodeInfo,
-  key: string,
+  files: ServerFiles,
   isShareOn: (nodeId: string) => boolean,
 ): Task | undefined {
-  if (key.includes(".Node.")) return undefined;
   return rivalAt(
     task,
     info,
-    databaseKey(task, key),
+    databaseKey(files),
     (nodeId) => !isOff(info.facts.node(nodeId)) && (isShareOn(info.id) || isShareOn(nodeId)),
   );
 }
@@ -102,12 +106,13 @@ function rivalOnShare(
  * @param shares the task's `ClusterFacts.possibleShares`. Servers on other nodes are looked at only for these.
  */
 function knownRival(task: Task, info: NodeInfo, shares: readonly string[]): Rival | undefined {
-  for (const { key, source } of commonDatabaseFiles(task)) {
+  for (const files of serverFilesOn(task, info.node)) {
+    const { source } = files;
     const isShareOn = (nodeId: string): boolean =>
       info.facts.sharesOn(task, nodeId).includes(source);
     const server =
-      rivalAt(task, info, databaseKey(task, key, info.id)) ??
-      (shares.includes(source) ? rivalOnShare(task, info, key, isShareOn) : undefined);
+      rivalAt(task, info, databaseKey(files, info.id)) ??
+      (shares.includes(source) ? rivalOnShare(task, info, files, isShareOn) : undefined);
     if (server) return { server, source };
   }
   return undefined;
@@ -124,8 +129,9 @@ function unreportedOn(task: Task, { facts }: NodeInfo, node: Node | undefined): 
 
 /** The server that may have the same files as the task, because this node or its own has not said whether they are on a share. */
 function possibleRival(task: Task, info: NodeInfo): Rival | undefined {
-  for (const { key, source } of commonDatabaseFiles(task)) {
-    const server = rivalOnShare(task, info, key, (nodeId) =>
+  for (const files of serverFilesOn(task, info.node)) {
+    const { source } = files;
+    const server = rivalOnShare(task, info, files, (nodeId) =>
       unreportedOn(task, info, info.facts.node(nodeId)).includes(source),
     );
     if (server) return { server, source };

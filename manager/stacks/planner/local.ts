@@ -2,6 +2,7 @@
 import { keepsToOneMachine } from "../../../compose/compose-mode.ts";
 import { imageVolumesOf } from "../../../compose/image-volumes.ts";
 import type { Stack } from "../../../compose/load.ts";
+import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type {
   CopiedDirectory,
@@ -98,7 +99,8 @@ function placeOf(
     Resources,
     Placement: { ...Placement, Constraints },
   };
-  const Labels = { "skep.devices": devices };
+  // The request stands for the services themselves, so it is no second server beside a database among them.
+  const Labels = { "skep.devices": devices, [SHARES_DATA_LABEL]: "*" };
   return {
     Volume,
     Linked: [...linked],
