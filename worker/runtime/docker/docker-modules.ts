@@ -6,6 +6,7 @@ import type { TaskFiles, TaskNetworking } from "../runtime.ts";
 import type { TaskFileDir } from "../task-files.ts";
 import type { Adoption } from "./adoption.ts";
 import type { ApiSocket } from "./api-socket.ts";
+import type { DatabaseServers } from "./database-servers.ts";
 import type { DockerTaskAccessModules } from "./docker-task-access.ts";
 import type { EngineEvents } from "./engine-events.ts";
 import type { EngineHealth } from "./engine-health.ts";
@@ -42,6 +43,7 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly apiSocket: ApiSocket | null;
   /** The image volumes on which a container is being started. */
   readonly startingVolumes: Set<string>;
+  readonly databaseServers: DatabaseServers;
   readonly creations: Limit;
   readonly starts: Limit;
   readonly stops: Stops;

@@ -32,6 +32,7 @@ import { describeEngine } from "./describe-engine.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { withinCpus } from "./host-config.ts";
 import { hasAnonymousFiles } from "./anonymous-mounts.ts";
+import { DatabaseServers } from "./database-servers.ts";
 import { DockerController } from "./docker-controller.ts";
 import { openEngineClient, engineCall } from "./engine-client.ts";
 import { limitRequests } from "./engine-deadlines.ts";
@@ -291,6 +292,7 @@ export async function openDockerRuntime(
       : undefined,
     overlays: new OverlayNetworks({ docker, ...modules }, scope.signal),
     startingVolumes: new Set<string>(),
+    databaseServers: new DatabaseServers(docker),
     creations: new Limit(CREATIONS_PER_CPU * availableParallelism()),
     starts: new Limit(STARTS_PER_CPU * availableParallelism()),
     stops: new Stops(availableParallelism(), { events, ...modules }),

@@ -1,6 +1,7 @@
 import type { ContainerInspectInfo } from "dockerode";
 import { sleep, type Cancel } from "../../../lib/clock.ts";
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
+import { serverFilesAt } from "../../../model/data/database-servers.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
@@ -12,6 +13,7 @@ import { containerName, containerSpec, graceSeconds, keyOf } from "./container-c
 import { ContainerEnd, stoppedByEngine } from "./container-end.ts";
 import { ContainerSetup, type ContainerContext } from "./container-setup.ts";
 import { exitOf, unhealthyReason, ContainerView } from "./container-view.ts";
+import type { DatabaseServer } from "./database-servers.ts";
 import { disconnectedReason, type Endpoints } from "./disconnection.ts";
 import { Attachment } from "./docker-attach.ts";
 import type { DockerModules } from "./docker-modules.ts";
@@ -33,6 +35,8 @@ export class TaskContainer {
   readonly #modules: DockerModules;
   /** Undefined unless the container waits for a client. */
   readonly #attachment: Attachment | undefined;
+  /** Undefined unless the container runs the server of a known database. */
+  readonly #server: DatabaseServer | undefined;
   /** The process that the container was first seen with; 0 = none yet. */
   #pid: number;
   #stopping = false;
@@ -57,6 +61,9 @@ export class TaskContainer {
     this.#modules = modules;
     if (containerSpec(task).awaitsAttach)
       this.#attachment = new Attachment(modules.docker.getContainer(containerName(task)));
+    const [files, ...aliases] = serverFilesAt(task.spec, context.scope);
+    this.#server = files && { task, files: [files, ...aliases], view: this.view };
+    if (this.#server) modules.databaseServers.add(this.#server);
     this.#pid = known?.pid ?? 0;
     this.#isPaused = known?.paused ?? false;
   }
@@ -91,11 +98,14 @@ export class TaskContainer {
 
   /** Starts the container, which does not run. */
   async run(signal: AbortSignal): Promise<void> {
-    const { starts, clock } = this.#modules;
+    const { starts, clock, databaseServers } = this.#modules;
     this.setup.checkBinds();
     this.end.notEnded();
     this.#stopping = this.#ended = this.end.isSignalled = false;
-    const run = (): Promise<void> => starts.run(() => this.setup.run(signal), signal);
+    const run = async (): Promise<void> => {
+      using _ = this.#server && (await databaseServers.acquire(this.#server, signal));
+      await starts.run(() => this.setup.run(signal), signal);
+    };
     await (this.#attachment?.thenStart(run, clock, signal) ?? run());
   }
 
@@ -186,6 +196,7 @@ export class TaskContainer {
     if (isUnsettled) await this.#settleFiles(false, signal);
     await imageVolumes.removeUnused(signal);
     this.view.unwatch();
+    if (this.#server) this.#modules.databaseServers.remove(this.#server);
     this.#modules.fileDir.remove(keyOf(this.#task));
     await this.#modules.lastOutput?.remove(keyOf(this.#task));
     if (this.hasWritableFiles)
