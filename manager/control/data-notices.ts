@@ -1,18 +1,20 @@
 /** Warnings about a service's data, returned when the service is created or an update changes how it stores data. */
+import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
 import { togetherNotice, waitNotice } from "../../contract/lost-data.ts";
 import { storageText } from "../../contract/views/storage.ts";
 import { namesText } from "../../lib/counted.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
 import { hasFiles, isOutdated } from "../../model/data/copy-state.ts";
+import { oneServerFiles } from "../../model/data/database-servers.ts";
 import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
 import { sharedDataOf } from "../../model/data/shared-data.ts";
 import { neededVolumes, storageOf } from "../../model/data/task-storage.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
-import { staysWithData } from "../../model/data/volume-policy.ts";
+import { hasWaitPolicy, staysWithData } from "../../model/data/volume-policy.ts";
 import { nameOf } from "../../model/owner.ts";
 import { slotCount } from "../../model/scale.ts";
 import { waitsForEviction } from "../../model/stop-rule.ts";
-import { VolumePolicy, type Service } from "../../proto/generated.ts";
+import { UpdateConfigOrder, VolumePolicy, type Service } from "../../proto/generated.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -78,6 +80,24 @@ function separateCopiesNotice(view: StoreView, { service, stored }: Written): re
   ];
 }
 
+/** Whether the spec asks for `start-first`, which the stop rule does not grant to a database's server. */
+function stopsDatabaseFirst(view: StoreView, service: Written["stored"]): boolean {
+  const spec = service?.spec;
+  const [cluster] = view.cluster.all();
+  const orders = [spec?.update?.order, spec?.rollback?.order];
+  if (!spec || !orders.includes(UpdateConfigOrder.START_FIRST)) return false;
+  return hasWaitPolicy(spec, cluster) && oneServerFiles({ spec: spec.task }, spec).length > 0;
+}
+
+function databaseOrderNotice(view: StoreView, { service, stored }: Written): readonly string[] {
+  if (!stopsDatabaseFirst(view, service) || stopsDatabaseFirst(view, stored)) return [];
+  const name = nameOf(service);
+  return [
+    `service ${name} stops its old task first in spite of start-first, because two database servers on the same files destroy them. ` +
+      `If both may write at once, set the label ${SHARES_DATA_LABEL}=${name}`,
+  ];
+}
+
 /** Warns if an update makes several replicas share the same data. A stack's deployment shows this in its plan instead. */
 export function sharingNotices(view: StoreView, { service, stored }: Written): readonly string[] {
   const sharedBy = (one: Service): readonly string[] =>
@@ -121,6 +141,7 @@ export function dataNotices(view: StoreView, all: readonly Written[]): readonly 
     waitNotice("node", namesOf(waiting), mayOptOut) + readOnly,
     waitNotice("shared-storage", namesOf(beginning(waitsForWriter)), mayOptOut),
     ...all.flatMap((written) => separateCopiesNotice(view, written)),
+    ...all.flatMap((written) => databaseOrderNotice(view, written)),
     ...all.flatMap((written) => hiddenVolumeNotices(view, written)),
   ].filter(Boolean);
 }

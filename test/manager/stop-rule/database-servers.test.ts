@@ -1,17 +1,23 @@
 import assert from "node:assert/strict";
 import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
+import type { ControlModules } from "../../../manager/control/context.ts";
+import { dataNotices } from "../../../manager/control/data-notices.ts";
+import { forecastTasks } from "../../../manager/control/explain.ts";
 import { factsOf } from "../../../manager/scheduler/cluster-facts.ts";
 import { databaseServerFilter } from "../../../manager/scheduler/filters/database-servers.ts";
 import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { checkServiceWrites } from "../../../manager/store/service-guards.ts";
 import { askedPaths } from "../../../model/data/bind-sources.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
+import { isRunning } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   BindSourceState,
   NodeAvailability,
+  ServiceDependencyCondition,
   TaskState,
   UpdateConfigFailureAction,
+  UpdateConfigOrder,
   UpdateStatusState,
   type Mount,
   type ServiceSpec,
@@ -151,16 +157,140 @@ describe("replicas of a database with one name for their files", () => {
     assert.deepEqual(cluster.nodes("beside"), []);
   });
 
-  it("keep a job's server off the files of a running one", async () => {
+  const nfs = (name: string, options: Record<string, string>): Mount =>
+    volume(name, { type: "nfs", ...options });
+  const SAME_FILES: Record<string, readonly [Mount, Mount]> = {
+    "one directory": [bind("/mnt/db"), bind("/mnt/db")],
+    "a volume that binds the directory": [
+      bind("/mnt/db"),
+      volume("bound", { type: "none", o: "bind", device: "/mnt/db/" }),
+    ],
+    "two volumes for one export": [
+      nfs("a", { o: "addr=files,rw", device: ":/db" }),
+      nfs("b", { device: "files:/db/" }),
+    ],
+    "a template for the slot": [bind("/mnt/db/{{.Task.Slot}}"), bind("/mnt/db/1")],
+    "templates for the service and the slot": [
+      bind("/mnt/db/{{.Service.Name}}{{.Task.Slot}}"),
+      bind("/mnt/db/db{{ .Task.Slot }}"),
+    ],
+  };
+  const OTHER_FILES: typeof SAME_FILES = {
+    "one path of two file servers": [
+      nfs("a", { o: "addr=one", device: ":/db" }),
+      nfs("b", { o: "addr=two", device: ":/db" }),
+    ],
+    "a template for another slot": [bind("/mnt/db/{{.Task.Slot}}"), bind("/mnt/db/2")],
+    "a template for the service": [
+      bind("/mnt/db/{{.Service.Name}}"),
+      bind("/mnt/db/{{.Service.Name}}"),
+    ],
+  };
+  for (const [count, pairs] of [
+    [1, SAME_FILES],
+    [2, OTHER_FILES],
+  ] as const)
+    for (const [what, [first, second]] of Object.entries(pairs))
+      for (const mode of ["true", "false"])
+        it(`of two services on two nodes, run ${count} on a share with ${what} (Compose: ${mode})`, async () => {
+          await openWithShare();
+          for (const path of ["/mnt/db/", "/mnt/db/1", "/mnt/db/2"])
+            await cluster.report(path, "network", "network", "network");
+          const add = (name: string, mount: Mount, nodeId: string): Promise<void> => {
+            const placement = make("Placement", { constraints: [`node.id==${nodeId}`] });
+            const task = { ...replicas(mount).task, placement };
+            return cluster.add(name, 1, {
+              annotations: { name, labels: { [COMPOSE_LABEL]: mode } },
+              task,
+            });
+          };
+          await add("db", first, "node1");
+          await add("other", second, "node2");
+          await cluster.pass(20);
+          const nodes = [...cluster.nodes("db"), ...cluster.nodes("other")];
+          assert.deepEqual(nodes, ["node1", "node2"].slice(0, count));
+          if (count === 1)
+            assert.match(cluster.waiting("other")?.status?.err ?? "", /uses the same files/);
+        });
+
+  function addJob(name: string, dependsOn: ServiceSpec["dependsOn"] = []): Promise<void> {
+    cluster.fates[`${name}:postgres`] = { ends: { state: TaskState.COMPLETE, afterMs: 5_000 } };
+    const replicatedJob = { maxConcurrent: 1, totalCompletions: 1 };
+    const spec = { ...replicas(volume("rows")), annotations: { name, labels: {} }, dependsOn };
+    const service = aService(name, { spec: { ...spec, mode: "replicatedJob", replicatedJob } });
+    return cluster.harness.add({
+      ...service,
+      jobStatus: make("JobStatus", { jobIteration: { index: 1 } }),
+    });
+  }
+
+  /** From now on, notes the services that were running together. */
+  function watchServers(): ReadonlySet<string> {
+    const seen = new Set<string>();
+    const { store } = cluster.harness;
+    store.onCommit(() => {
+      const running = [...store.view.task.all()].filter(isRunning);
+      if (running.length > 0) seen.add(running.map(({ serviceId }) => serviceId).join());
+    });
+    return seen;
+  }
+
+  for (const [state, prepareMs] of [
+    ["runs", 1_000],
+    ["is still starting", 5_000],
+  ] as const)
+    it(`keep a job's server off the files of one that ${state}`, async () => {
+      cluster = await RuleCluster.open(1, "wait");
+      const seen = watchServers();
+      cluster.fates["db:postgres"] = { prepareMs };
+      await cluster.add("db", 1, replicas(volume("rows")));
+      await addJob("job");
+      await cluster.pass(30);
+      assert.deepEqual([...seen], ["db"]);
+      assert.match(cluster.waiting("job")?.status?.err ?? "", /uses the same files/);
+    });
+
+  it("take turns with the jobs that they wait for, also through another job", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    const seen = watchServers();
+    const after = (serviceName: string) => [
+      { serviceName, condition: ServiceDependencyCondition.COMPLETED },
+    ];
+    await cluster.add("db", 1, { ...replicas(volume("rows")), dependsOn: after("second") });
+    await addJob("second", after("first"));
+    await addJob("first");
+    await cluster.pass(60);
+    assert.deepEqual([...seen], ["first", "second", "db"]);
+  });
+
+  for (const [labels, doubled] of [
+    [{}, 1],
+    [{ [SHARES_DATA_LABEL]: "db" }, 2],
+  ] as const)
+    it(`have ${doubled} in a slot during a start-first update, with the labels ${JSON.stringify(labels)}`, async () => {
+      cluster = await RuleCluster.open(1, "wait");
+      const update = make("UpdateConfig", { order: UpdateConfigOrder.START_FIRST });
+      await cluster.add("db", 1, { ...replicas(volume("rows"), labels), update });
+      const seen = cluster.watch("db");
+      await cluster.deploy("db", "postgres:17");
+      await cluster.pass(30);
+      assert.deepEqual([seen.doubled, cluster.images("db")], [doubled, ["postgres:17"]]);
+      const { view } = cluster.harness.store;
+      const notices = dataNotices(view, [{ service: cluster.harness.service("db") }]);
+      assert.equal(notices.join().includes("in spite of start-first"), doubled === 1);
+    });
+
+  it("are forecast to run in place of the server that the same deployment removes", async () => {
     cluster = await RuleCluster.open(1, "wait");
     await cluster.add("db", 1, replicas(volume("rows")));
-    const [server] = cluster.running("db");
-    const { store } = cluster.harness;
-    const nodes = new NodeSet(factsOf(store));
-    nodes.putNode(store.view.node.get("node1")!, [server!]);
-    const serviceAnnotations = make("Annotations", { name: "job" });
-    const job = { ...server!, serviceId: "job", serviceAnnotations, jobIteration: { index: 1 } };
-    assert.equal(databaseServerFilter.prepare(job)!(nodes.get("node1")!), false);
+    const { task } = replicas(volume("rows"));
+    const renamed = aService("new", { replicas: 1, spec: { task } });
+    const waiting = async (...removed: string[]): Promise<number> => {
+      const changes = new Map([["new", renamed], ...removed.map((id) => [id, null] as const)]);
+      const modules = cluster.harness as unknown as ControlModules;
+      return (await forecastTasks(modules, renamed, cluster.call.signal, changes)).waiting;
+    };
+    assert.deepEqual([await waiting(), await waiting("db")], [1, 0]);
   });
 
   it("all run if each has a node or a volume of its own", async () => {
