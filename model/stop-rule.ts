@@ -98,8 +98,8 @@ export interface RuleContext extends DataContext {
   /** See {@link availableSlots}. It reads all running tasks, so it is called only when it matters. */
   readonly available: () => ReadonlySet<SlotId>;
   /**
-   * The tasks of other services that may still write to the storage of `task`: those of removed services, and of
-   * database servers that no longer mount it.
+   * The tasks of other services that may still write to the storage of `task`: those of removed services, and
+   * database servers that have to end before it starts.
    */
   readonly formerWriters: (task: Task) => readonly Task[];
   readonly handoverHold: (task: Task) => HandoverHold | undefined;

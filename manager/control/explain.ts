@@ -1,4 +1,5 @@
 import type { QuotaChange } from "../../contract/api/quotas.ts";
+import { rivalKeysOf } from "../../contract/database-files.ts";
 import { assert } from "../../lib/assert.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
@@ -11,7 +12,7 @@ import {
   type Service,
   type Task,
 } from "../../proto/generated.ts";
-import { serverFilesIn } from "../../model/data/database-servers.ts";
+import { databasesOf } from "../../model/data/database-servers.ts";
 import type { ServiceChanges } from "../../model/former-sites.ts";
 import { portName } from "../../model/port-name.ts";
 import { factsOf, type ClusterFacts } from "../scheduler/cluster-facts.ts";
@@ -188,9 +189,9 @@ export async function forecastTasks(
     serviceSpec: (id) => (changes.has(id) ? changes.get(id) : store.view.service.get(id))?.spec,
   };
   const nodes = await currentNodes(modules, new Set(), signal, facts);
-  for (const id of serverFilesIn(spec.task).length > 0 ? changes.keys() : [])
-    for (const task of id === planned.id ? [] : store.view.task.by("service", id))
-      if (isDatabaseServer(task) && isFormerServer(task, facts)) nodes.forget(task);
+  for (const key of rivalKeysOf(databasesOf(planned)))
+    for (const task of store.view.task.by("database", key))
+      if (task.serviceId !== planned.id && isFormerServer(task, facts)) nodes.forget(task);
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
   if (spec.stopped) {
     const explanation = "it runs no tasks until it is started";

@@ -6,7 +6,6 @@ import { mustWait } from "../../model/data/volume-policy.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
 import {
-  ServiceDependencyCondition,
   VolumeWait,
   type Cluster,
   type Network,
@@ -27,8 +26,6 @@ import { volumeLookupAt } from "../store/volume-lookup.ts";
 export interface ClusterFacts extends PathLookup {
   readonly isMember: (nodeId: string) => boolean;
   readonly serviceSpec: (id: string) => ServiceSpec | null | undefined;
-  /** The services that have to complete before this one starts, directly or through others, by name. */
-  readonly awaitedJobs: (serviceId: string) => ReadonlySet<string>;
   readonly cluster: () => Cluster | undefined;
   readonly network: (id: string) => Network | undefined;
   /** The volumes that a mount's source refers to: one by its name, or all of a `group:NAME`. */
@@ -63,7 +60,6 @@ export interface ClusterFacts extends PathLookup {
 export const NO_FACTS: ClusterFacts = {
   isMember: () => true,
   serviceSpec: () => undefined,
-  awaitedJobs: () => new Set(),
   cluster: () => undefined,
   network: () => undefined,
   volumes: () => [],
@@ -93,7 +89,6 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
   return {
     isMember: (nodeId) => store.view.node.get(nodeId) !== undefined,
     serviceSpec: (id) => store.view.service.get(id)?.spec,
-    awaitedJobs: (serviceId) => awaitedJobs(store.view, serviceId),
     cluster: () => [...store.view.cluster.all()][0],
     network: (id) => store.view.network.get(id),
     volumes: (source) =>
@@ -128,18 +123,6 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
       return service?.spec?.minAvailable ? ruleContextOf(service, store.view) : undefined;
     },
   };
-}
-
-function awaitedJobs(view: StoreView, serviceId: string): ReadonlySet<string> {
-  const jobs = new Set<string>();
-  const services = new Set([view.service.get(serviceId)]);
-  // The loop also visits the services that it adds.
-  for (const service of services)
-    for (const { serviceName, condition } of service?.spec?.dependsOn ?? []) {
-      if (condition === ServiceDependencyCondition.COMPLETED) jobs.add(serviceName);
-      for (const other of view.service.named(serviceName)) services.add(other);
-    }
-  return jobs;
 }
 
 /** The node that the task waits for, or on which it has ended without being replaced yet; otherwise empty. */

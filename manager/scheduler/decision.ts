@@ -3,7 +3,7 @@ import { asAssigned, asRefused, isBlocked, mayHaveStarted } from "../../model/re
 import { codec } from "../../proto/codec.ts";
 import { TaskState, type Task, type TaskSpec } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { isActive } from "./node-info.ts";
+import { isActive, isDatabaseServer } from "./node-info.ts";
 import { type Placement } from "./node-set.ts";
 
 /** The decision about one task: where it runs, or why it waits. */
@@ -97,6 +97,9 @@ export function writeDecisions(
       if (!tx.view.node.get(decision.nodeId)) continue;
       // A preflight task that was told to start in the meantime needs room.
       if (decision.takesNoRoom && mayHaveStarted(current)) continue;
+      // A database server may be placed beside another one only before it is told to start.
+      if (current.desiredState !== decision.task.desiredState && isDatabaseServer(current))
+        continue;
       tx.update("task", assigned(current, decision, nowMs));
       placed.add(decision);
     } else if (current.status && isNews(current, decision)) {

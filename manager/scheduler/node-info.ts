@@ -1,8 +1,7 @@
 import { isStoppingFirst, takesNoRoom, waitsForDependency } from "../../model/replacement-phase.ts";
 import { commonSourcesOf, mayShareData } from "../../model/data/shared-data.ts";
 import type { ServerFiles } from "../../contract/database-files.ts";
-import { isTemplated, serverFilesAt, serverFilesIn } from "../../model/data/database-servers.ts";
-import { taskScope } from "../../model/task-scope.ts";
+import { serverFilesIn, serverFilesOn } from "../../model/data/database-servers.ts";
 import { genericAmount, genericKind, reservationOf } from "../../model/reservation.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -15,12 +14,7 @@ import {
 } from "../../proto/generated.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
 import { FailureMemory } from "./failure-memory.ts";
-import {
-  isPerNode,
-  isPerSlot,
-  nodeScopeOf,
-  volumeSources,
-} from "../../model/data/volume-mounts.ts";
+import { isPerSlot, volumeSources } from "../../model/data/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
 /** What distinguishes a task from others of its service and version because of its local volumes; usually nothing. */
@@ -52,18 +46,6 @@ export function databaseKey({ key }: ServerFiles, nodeId = ""): string {
 /** Whether the task serves a database from files that another task could use too. */
 export function isDatabaseServer(task: Task): boolean {
   return serverFilesIn(task.spec).length > 0;
-}
-
-const filesOnAnyNode = new WeakMap<Task, readonly ServerFiles[]>();
-
-/** The files that the task's database servers have on that node. Templates are expanded for each node only if it matters. */
-export function serverFilesOn(task: Task, node: Node): readonly ServerFiles[] {
-  const files = serverFilesIn(task.spec);
-  if (!files.some(isTemplated)) return files;
-  const expand = (): readonly ServerFiles[] =>
-    serverFilesAt(task.spec, taskScope({ ...task, nodeId: node.id }, nodeScopeOf(node)));
-  const dependsOnNode = task.slot === 0 || files.some(({ key }) => isPerNode(key));
-  return dependsOnNode ? expand() : filesOnAnyNode.getOrInsertComputed(task, expand);
 }
 
 /** A task of a global service is counted on its node while it is pending, but must not keep others off its files yet. */

@@ -1,7 +1,12 @@
-import { mayBeSame, rivalKeysOf } from "../../contract/database-files.ts";
-import { overlappingKeys } from "../../model/data/bind-sources.ts";
+import { mayBeSame, rivalKeysOf, type ServerFiles } from "../../contract/database-files.ts";
+import { overlappingKeys, storageAt } from "../../model/data/bind-sources.ts";
 import { roleOf } from "../../model/data/copy-state.ts";
-import { databasesOf, databasesOfTask } from "../../model/data/database-servers.ts";
+import {
+  databasesOf,
+  databasesOfTask,
+  mayShareFiles,
+  serverFilesOn,
+} from "../../model/data/database-servers.ts";
 import { isStoppedOrAtZero } from "../../model/scale.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
@@ -10,7 +15,7 @@ import {
   type RuleContext,
   type SlotId,
 } from "../../model/stop-rule.ts";
-import type { Node, Service, Task } from "../../proto/generated.ts";
+import { TaskState, type Node, type Service, type Task } from "../../proto/generated.ts";
 import { handoverHoldOn } from "./handover-lookup.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
@@ -25,18 +30,34 @@ export interface StoredRuleContext extends RuleContext {
   readonly noteDown: (slot: SlotId) => void;
 }
 
-/** The tasks on the database files of `service` whose own services no longer serve those. They may still be running. */
-function formerServersOf(view: StoreView, service: Service): readonly Task[] {
-  const wanted = databasesOf(service);
-  const near = new Set(rivalKeysOf(wanted).flatMap((key) => [...view.task.by("database", key)]));
-  return [...near].filter((task) => {
-    if (task.serviceId === service.id) return false;
-    const common = databasesOfTask(task).filter((a) => wanted.some((b) => mayBeSame(a, b)));
-    return common.some(({ key }) => {
-      const own = view.service.get(task.serviceId);
-      return !own || isStoppedOrAtZero(own) || databasesOf(own).every((kept) => kept.key !== key);
-    });
-  });
+/** The tasks of other services that are on a node, and whose database files have names that `service` may use too. */
+function otherServersOf(view: StoreView, service: Service): readonly Task[] {
+  const keys = rivalKeysOf(databasesOf(service));
+  const near = new Set(keys.flatMap((key) => [...view.task.by("database", key)]));
+  return [...near].filter(({ serviceId }) => serviceId !== service.id);
+}
+
+/** Whether the service of `server` has given up files that `service` wants, on any node. */
+function hasGivenUp(view: StoreView, server: Task, service: Service): boolean {
+  const [own, wanted] = [view.service.get(server.serviceId), databasesOf(service)];
+  const common = databasesOfTask(server).filter((a) => wanted.some((b) => mayBeSame(a, b)));
+  return common.some(
+    ({ key }) => !own || isStoppedOrAtZero(own) || databasesOf(own).every((one) => one.key !== key),
+  );
+}
+
+/** Whether `server` was told to start on the files that `task` has on its node, and no label allows both. */
+function occupiesFiles(view: StoreView, server: Task, task: Task): boolean {
+  if (task.nodeId === "" || server.desiredState === TaskState.READY) return false;
+  const [ours, theirs] = [task, server].map(({ serviceId }) => view.service.get(serviceId)?.spec);
+  if (mayShareFiles(ours?.annotations, theirs?.annotations)) return false;
+  const filesOf = (one: Task): readonly ServerFiles[] =>
+    serverFilesOn(one, view.node.get(one.nodeId));
+  const isShare = (one: Task, { source }: ServerFiles): boolean =>
+    storageAt(one, volumeLookupOf(view)).shared.includes(source);
+  const meet = (a: ServerFiles, b: ServerFiles): boolean =>
+    a.key === b.key && (task.nodeId === server.nodeId || isShare(task, a) || isShare(server, b));
+  return filesOf(task).some((a) => filesOf(server).some((b) => meet(a, b)));
 }
 
 /**
@@ -58,7 +79,7 @@ export function ruleContextOf(
   const running = (): readonly Task[] => [...view.task.by("running", service.id)];
   const isConfirmed = (task: Task): boolean => !isUnconfirmed(task, node, nowMs);
   const former = new Map<string, readonly Task[]>();
-  let formerServers: readonly Task[] | undefined;
+  let otherServers: readonly Task[] | undefined;
   const isFormer = ({ serviceId }: Task): boolean =>
     serviceId !== service.id && !view.service.get(serviceId)?.spec;
   const formerWritersOf = (key: string): readonly Task[] => {
@@ -74,8 +95,11 @@ export function ruleContextOf(
       ({ serviceId, nodeId }) =>
         !view.service.get(serviceId) && (task.slot > 0 || nodeId === task.nodeId),
     );
-    formerServers ??= formerServersOf(view, service);
-    return [...keys.flatMap(formerWritersOf), ...formerServers, ...formerImageUsers];
+    otherServers ??= otherServersOf(view, service);
+    const servers = otherServers.filter(
+      (server) => hasGivenUp(view, server, service) || occupiesFiles(view, server, task),
+    );
+    return [...keys.flatMap(formerWritersOf), ...servers, ...formerImageUsers];
   };
   const owner = imageOwnerOf(service);
   const isOwn = (name: string): boolean =>

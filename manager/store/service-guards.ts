@@ -42,7 +42,8 @@ function secondServer(
   const near = new Set(keys.flatMap((key) => [...view.service.by("database", key)]));
   const staying = [...near].filter((one) => !changes.has(one.id) && !isEndedRun(view, one));
   const states = [...staying, ...written].flatMap((service): ServiceState | [] => {
-    if (!service.spec) return [];
+    // The job of an init step runs before its service's task, and the scheduler keeps it off the files of a running one.
+    if (!service.spec || service.stepOf !== "") return [];
     const [spec, isRun] = [serverSpecOf(service.spec), service.isOneOff];
     // By name, because a deployment may remove a service and create it again.
     const [stored] = view.service.named(nameOf(service));

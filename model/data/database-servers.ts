@@ -8,11 +8,23 @@ import { AUTOSCALE } from "../../contract/options/autoscale.ts";
 import { DEPENDENCIES } from "../../contract/options/values.ts";
 import { sharesWith } from "../../contract/second-server.ts";
 import { make } from "../../proto/codec.ts";
-import type { ContainerSpec, Service, ServiceSpec, Task, TaskSpec } from "../../proto/generated.ts";
+import type {
+  Annotations,
+  ContainerSpec,
+  Node,
+  Service,
+  ServiceSpec,
+  Task,
+  TaskSpec,
+} from "../../proto/generated.ts";
 import { containersOf } from "../containers.ts";
 import { nameOf } from "../owner.ts";
+import { taskScope } from "../task-scope.ts";
 import { expandName, type TemplateScope } from "../template.ts";
 import { isJob } from "../workload.ts";
+import { isPerNode, nodeScopeOf } from "./volume-mounts.ts";
+
+type MaybeAnnotations = Annotations | null | undefined;
 
 function templateOf({ image, command, args, env, mounts }: ContainerSpec): Docker.TaskTemplate {
   const Mounts = mounts.map(({ source, target, readOnly, volume }) => ({
@@ -88,7 +100,7 @@ export function serverFilesIn(task: TaskSpec | null | undefined): readonly Serve
 }
 
 /** Whether a template is among what names these files. */
-export function isTemplated({ directory: { source, device, path } }: ServerFiles): boolean {
+function isTemplated({ directory: { source, device, path } }: ServerFiles): boolean {
   return `${source}${device}${path}`.includes("{{");
 }
 
@@ -110,10 +122,33 @@ export function serverFilesAt(task: TaskSpec | null, scope: TemplateScope): read
   return containersOf(task).flatMap((container) => {
     const filesOf = (one: ContainerSpec): readonly ServerFiles[] =>
       serverFilesOf({ TaskTemplate: templateOf(one) });
-    const [written] = lastingFiles(filesOf(container));
-    if (!written) return [];
-    return filesOf(expanded(container, scope)).map((one) => ({ ...one, source: written.source }));
+    const [unexpanded] = lastingFiles(filesOf(container));
+    if (!unexpanded) return [];
+    return filesOf(expanded(container, scope)).map((one) => ({
+      ...one,
+      source: unexpanded.source,
+    }));
   });
+}
+
+const filesOnAnyNode = new WeakMap<Task, readonly ServerFiles[]>();
+
+/** The files that the task's database servers have on that node. Templates are expanded for each node only if it matters. */
+export function serverFilesOn(task: Task, node: Node | undefined): readonly ServerFiles[] {
+  const files = serverFilesIn(task.spec);
+  if (!files.some(isTemplated)) return files;
+  const scope = nodeScopeOf(node, { nodeId: task.nodeId, hostname: "" });
+  const expand = (): readonly ServerFiles[] =>
+    serverFilesAt(task.spec, taskScope({ ...task, nodeId: scope.nodeId }, scope));
+  const dependsOnNode = task.slot === 0 || files.some(({ key }) => isPerNode(key));
+  return dependsOnNode ? expand() : filesOnAnyNode.getOrInsertComputed(task, expand);
+}
+
+/** Whether a label of either service lets both run servers on the same files. */
+export function mayShareFiles(a: MaybeAnnotations, b: MaybeAnnotations): boolean {
+  const allows = (one: MaybeAnnotations, other: MaybeAnnotations): boolean =>
+    sharesWith({ Labels: one?.labels ?? {} }, other?.name);
+  return allows(a, b) || allows(b, a);
 }
 
 /** The task's files that only one server may use at a time: all of {@link serverFilesIn}, unless the service's label allows more. */
@@ -123,6 +158,5 @@ export function oneServerFiles(
 ): readonly ServerFiles[] {
   const files = serverFilesIn(task.spec);
   if (files.length === 0) return files;
-  const { name, labels: Labels = {} } = spec?.annotations ?? {};
-  return sharesWith({ Labels }, name) ? NO_FILES : files;
+  return mayShareFiles(spec?.annotations, spec?.annotations) ? NO_FILES : files;
 }

@@ -4,21 +4,18 @@
  */
 import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import type { ServerFiles } from "../../../contract/database-files.ts";
-import { sharesWith } from "../../../contract/second-server.ts";
 import { unreportedSources } from "../../../model/data/bind-sources.ts";
-import { serverFilesIn } from "../../../model/data/database-servers.ts";
+import {
+  mayShareFiles,
+  serverFilesIn,
+  serverFilesOn,
+} from "../../../model/data/database-servers.ts";
 import { waitsForDependency } from "../../../model/replacement-phase.ts";
 import { isStoppedOrAtZero } from "../../../model/scale.ts";
 import { isOff } from "../../../model/task-state.ts";
-import type { Annotations, Node, Task } from "../../../proto/generated.ts";
+import { TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";
-import {
-  databaseKey,
-  isActive,
-  isDatabaseServer,
-  serverFilesOn,
-  type NodeInfo,
-} from "../node-info.ts";
+import { databaseKey, isDatabaseServer, type NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** A server that keeps the task off its files. */
@@ -30,19 +27,12 @@ interface Rival {
 
 const serviceNameOf = ({ serviceAnnotations }: Task): string => serviceAnnotations?.name ?? "";
 
-/** Whether a label of either service lets both run servers on the same files. */
 function areAllowed(task: Task, server: Task, facts: ClusterFacts): boolean {
-  const allows = (annotations: Annotations | null | undefined, other: Task): boolean =>
-    sharesWith({ Labels: annotations?.labels ?? {} }, serviceNameOf(other));
-  return (
-    // The task of a forecast has the labels of a spec that is not stored yet.
-    allows(task.serviceAnnotations, server) ||
-    allows(facts.serviceSpec(task.serviceId)?.annotations, server) ||
-    allows(facts.serviceSpec(server.serviceId)?.annotations, task)
-  );
+  const other = facts.serviceSpec(server.serviceId)?.annotations ?? server.serviceAnnotations;
+  return mayShareFiles(facts.serviceSpec(task.serviceId)?.annotations, other);
 }
 
-/** Whether the server's service has given its files up. The stop rule then makes the next server wait for it on the node. */
+/** Whether the server's service has given its files up. */
 export function isFormerServer(server: Task, facts: ClusterFacts): boolean {
   const spec = facts.serviceSpec(server.serviceId);
   if (!spec || isStoppedOrAtZero({ spec, loadScale: null })) return true;
@@ -50,15 +40,15 @@ export function isFormerServer(server: Task, facts: ClusterFacts): boolean {
   return !serverFilesIn(server.spec).some(({ key }) => kept.includes(key));
 }
 
-/** Whether `task` starts only after `job`, which may take its turn on the files meanwhile, as for an upgrade. */
-function waitsFor(task: Task, job: Task, facts: ClusterFacts): boolean {
-  return waitsForDependency(task) && facts.awaitedJobs(task.serviceId).has(serviceNameOf(job));
-}
-
-/** Whether the task has to keep away from the server of another service. */
+/**
+ * Whether the task has to keep away from the server of another service. The two may share a node if one of them is yet to be
+ * started, and the other is going to end. The stop rule then delays that start (`manager/store/rule-context.ts`).
+ */
 function excludes(server: Task, task: Task, facts: ClusterFacts): boolean {
-  if (waitsFor(task, server, facts) || waitsFor(server, task, facts)) return false;
-  return isActive(server) || !isFormerServer(server, facts);
+  // A job may take its turn on the files, as for an upgrade, while the database's task waits for it.
+  if (task.jobIteration && waitsForDependency(server)) return false;
+  if (task.desiredState !== TaskState.READY) return true;
+  return !server.jobIteration && !isFormerServer(server, facts);
 }
 
 /** The stop rule orders the tasks of one slot. */
@@ -152,6 +142,9 @@ export const databaseServerFilter: Filter = {
     if (!rival) return [];
     const [name, other] = [serviceNameOf(task), serviceNameOf(rival.server)];
     const isOwn = rival.server.serviceId === task.serviceId;
+    const end = isFormerServer(rival.server, info.facts)
+      ? `wait until ${other} has stopped, or run swarm node evict if its machine is off`
+      : `stop ${other}, or mount another source in ${name}`;
     return [
       {
         what: "database files",
@@ -159,7 +152,7 @@ export const databaseServerFilter: Filter = {
         available: `in use by ${isOwn ? "another replica" : other}`,
         change: isOwn
           ? `run fewer replicas of ${name} (if all may write at once, ${labelFor(rival)}; {{.Task.Slot}} in a volume's name gives each its own, but starts the running ones empty)`
-          : `stop ${other}, or mount another source in ${name} (if both may write at once, ${labelFor(rival)})`,
+          : `${end} (if both may write at once, ${labelFor(rival)})`,
         cost: 2,
       },
     ];

@@ -9,6 +9,7 @@ import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { checkServiceWrites } from "../../../manager/store/service-guards.ts";
 import { askedPaths } from "../../../model/data/bind-sources.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
+import { volumeSources } from "../../../model/data/volume-mounts.ts";
 import { isRunning } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -261,6 +262,66 @@ describe("replicas of a database with one name for their files", () => {
     await addJob("first");
     await cluster.pass(60);
     assert.deepEqual([...seen], ["first", "second", "db"]);
+  });
+
+  it("do not start beside a running job when they no longer depend on it", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    const seen = watchServers();
+    await addJob("job");
+    cluster.fates["job:postgres"] = { ends: { state: TaskState.COMPLETE, afterMs: 20_000 } };
+    const dependsOn = [{ serviceName: "job", condition: ServiceDependencyCondition.COMPLETED }];
+    await cluster.add("db", 1, { ...replicas(volume("rows")), dependsOn });
+    await cluster.harness.respec("db", (spec) => ({ ...spec, dependsOn: [] }));
+    await cluster.pass(60);
+    assert.deepEqual([...seen], ["job", "db"]);
+  });
+
+  for (const steps of [
+    ["stop", "add", "start"],
+    ["add", "stop"],
+  ] as const)
+    it(`never run beside another service's server that shuts down slowly: ${steps.join(", ")}`, async () => {
+      cluster = await RuleCluster.open(1, "wait");
+      const seen = watchServers();
+      const { task } = replicas(volume("rows"));
+      cluster.fates["old:postgres"] = { stopMs: 30_000 };
+      await cluster.add("old", 1, { task });
+      for (const step of steps) {
+        if (step === "add") await cluster.add("new", 1, { task });
+        else await cluster.harness.respec("old", (spec) => ({ ...spec, stopped: step === "stop" }));
+        await cluster.pass(1);
+      }
+      await cluster.pass(60);
+      assert.deepEqual([...seen], ["old", "new"]);
+    });
+
+  for (const mode of ["true", "false"])
+    it(`start after an init step that is a server too (Compose: ${mode})`, async () => {
+      cluster = await RuleCluster.open(1, "wait");
+      const seen = watchServers();
+      const preStart = ["alpine", "pgautoupgrade"].map((image) => {
+        cluster.fates[image] = { ends: { state: TaskState.COMPLETE, afterMs: 3_000 } };
+        return make("ExtraContainer", { name: image, container: make("ContainerSpec", { image }) });
+      });
+      const spec = replicas(volume("rows"), { [COMPOSE_LABEL]: mode });
+      await cluster.add("db", 1, { ...spec, task: { ...spec.task, preStart } });
+      await cluster.pass(60);
+      assert.deepEqual([seen.size, [...seen].at(-1)], [3, "db"]);
+    });
+
+  it("of two services can exchange their volumes", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    await cluster.add("a", 1, server("a", "one"));
+    await cluster.add("b", 1, server("b", "two"));
+    const sources = (): readonly string[] =>
+      ["a", "b"].flatMap((id) => cluster.running(id).flatMap(({ spec }) => volumeSources(spec)));
+    const seen = new Set<string>();
+    cluster.harness.store.onCommit(() => void seen.add(sources().join()));
+    await cluster.harness.respec("a", (spec) => ({ ...spec, ...server("a", "two") }));
+    await cluster.harness.respec("b", (spec) => ({ ...spec, ...server("b", "one") }));
+    await cluster.pass(60);
+    assert.deepEqual(sources(), ["two", "one"]);
+    assert.ok(!seen.has("one,one") && !seen.has("two,two"));
   });
 
   for (const [labels, doubled] of [

@@ -9,9 +9,9 @@ import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import type { ServerFiles } from "../../../contract/database-files.ts";
 import { keyOn } from "../../../contract/database.ts";
 import { deviceOf } from "../../../contract/local-volume.ts";
-import { sharesWith } from "../../../contract/second-server.ts";
 import { abortable } from "../../../lib/abort.ts";
 import { failedPrecondition, type SwarmError } from "../../../lib/errors.ts";
+import { mayShareFiles } from "../../../model/data/database-servers.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { thisHostsPaths } from "../../data/host-paths.ts";
 import { NEVER_RAN } from "../interruption.ts";
@@ -26,20 +26,14 @@ export interface DatabaseServer {
   readonly view: Pick<ContainerView, "look">;
 }
 
-const serviceOf = ({ task }: DatabaseServer): string => task.serviceAnnotations?.name ?? "";
-
-function allows({ task }: DatabaseServer, other: DatabaseServer): boolean {
-  return sharesWith({ Labels: task.serviceAnnotations?.labels ?? {} }, serviceOf(other));
-}
-
 /** The managers have decided about servers with equal names, by labels that may be newer than those of the tasks. */
 function mayBeRivals(a: DatabaseServer, b: DatabaseServer): boolean {
   const haveOneName = a.files.some(({ key }) => b.files.some((other) => other.key === key));
-  return !haveOneName && !allows(a, b) && !allows(b, a);
+  return !haveOneName && !mayShareFiles(a.task.serviceAnnotations, b.task.serviceAnnotations);
 }
 
 function refusal(server: DatabaseServer, rival: DatabaseServer): SwarmError {
-  const other = serviceOf(rival);
+  const other = rival.task.serviceAnnotations?.name ?? "";
   return failedPrecondition(
     `another database server uses the same files: ${other} has them under the name ${rival.files[0].source}. ` +
       `Stop ${other}, or mount another source than ${server.files[0].source} (if both may write at once, set the label ${SHARES_DATA_LABEL}=${other})`,
