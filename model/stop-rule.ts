@@ -101,7 +101,7 @@ export interface RuleContext extends DataContext {
    * The tasks of other services that may still write to the storage of `task`: those of removed services, and
    * database servers that have to end before it starts.
    */
-  readonly formerWriters: (task: Task) => readonly Task[];
+  readonly otherWriters: (task: Task) => readonly Task[];
   readonly handoverHold: (task: Task) => HandoverHold | undefined;
   /** Whether some running task {@link isUnconfirmed}. Called only for stops that have to wait, or have had to. */
   readonly hasUnconfirmed: () => boolean;
@@ -370,7 +370,7 @@ function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
   const { task } = start;
   // After a service was renamed, or removed and deployed again, the task's predecessors belong to another service.
   // Treat them as told to stop, even if they are not yet, so that no overlap is allowed.
-  const former = ctx.formerWriters(task).map((one) => ({ ...one, desiredState: TaskState.REMOVE }));
+  const former = ctx.otherWriters(task).map((one) => ({ ...one, desiredState: TaskState.REMOVE }));
   const others = former.length === 0 ? start.others : [...start.others, ...former];
   return (
     silentWriterAmong(ctx, others) ??

@@ -1,5 +1,4 @@
 import type { QuotaChange } from "../../contract/api/quotas.ts";
-import { rivalKeysOf } from "../../contract/database-files.ts";
 import { assert } from "../../lib/assert.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
@@ -12,11 +11,9 @@ import {
   type Service,
   type Task,
 } from "../../proto/generated.ts";
-import { databasesOf } from "../../model/data/database-servers.ts";
 import type { ServiceChanges } from "../../model/former-sites.ts";
 import { portName } from "../../model/port-name.ts";
 import { factsOf, type ClusterFacts } from "../scheduler/cluster-facts.ts";
-import { isFormerServer } from "../scheduler/filters/database-servers.ts";
 import { nameOf } from "../scheduler/filters/filter.ts";
 import { forecastService, type Forecast } from "../scheduler/forecast.ts";
 import { isActive, isDatabaseServer, NodeInfo } from "../scheduler/node-info.ts";
@@ -24,6 +21,7 @@ import type { NodeSet } from "../scheduler/node-set.ts";
 import { TimeSlicer } from "../scheduler/time-slicer.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/node-fit.ts";
 import { planQuota } from "../store/quota.ts";
+import { hasGivenUp, otherServersOf } from "../store/rule-context.ts";
 import { refusalOfServices } from "../store/service-guards.ts";
 import { Transaction } from "../store/transaction.ts";
 import type { ControlModules, Rpc } from "./context.ts";
@@ -184,14 +182,12 @@ export async function forecastTasks(
   const { store } = modules;
   const { spec } = planned;
   assert(spec, "a planned service has a spec");
-  const facts: ClusterFacts = {
-    ...factsOf(store),
-    serviceSpec: (id) => (changes.has(id) ? changes.get(id) : store.view.service.get(id))?.spec,
-  };
+  const serviceAfter = (id: string): Service | null | undefined =>
+    changes.has(id) ? changes.get(id) : store.view.service.get(id);
+  const facts: ClusterFacts = { ...factsOf(store), serviceSpec: (id) => serviceAfter(id)?.spec };
   const nodes = await currentNodes(modules, new Set(), signal, facts);
-  for (const key of rivalKeysOf(databasesOf(planned)))
-    for (const task of store.view.task.by("database", key))
-      if (task.serviceId !== planned.id && isFormerServer(task, facts)) nodes.forget(task);
+  for (const server of otherServersOf(store.view, planned))
+    if (hasGivenUp(serviceAfter(server.serviceId), server, planned)) nodes.forget(server);
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
   if (spec.stopped) {
     const explanation = "it runs no tasks until it is started";

@@ -26,6 +26,8 @@ import { volumeLookupAt } from "../store/volume-lookup.ts";
 export interface ClusterFacts extends PathLookup {
   readonly isMember: (nodeId: string) => boolean;
   readonly serviceSpec: (id: string) => ServiceSpec | null | undefined;
+  /** Whether the job is an init step or a dependency of the service, also through other services. */
+  readonly dependsOnJob: (serviceId: string, jobId: string) => boolean;
   readonly cluster: () => Cluster | undefined;
   readonly network: (id: string) => Network | undefined;
   /** The volumes that a mount's source refers to: one by its name, or all of a `group:NAME`. */
@@ -60,6 +62,7 @@ export interface ClusterFacts extends PathLookup {
 export const NO_FACTS: ClusterFacts = {
   isMember: () => true,
   serviceSpec: () => undefined,
+  dependsOnJob: () => false,
   cluster: () => undefined,
   network: () => undefined,
   volumes: () => [],
@@ -89,6 +92,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
   return {
     isMember: (nodeId) => store.view.node.get(nodeId) !== undefined,
     serviceSpec: (id) => store.view.service.get(id)?.spec,
+    dependsOnJob: (serviceId, jobId) => dependsOnJob(store.view, serviceId, jobId),
     cluster: () => [...store.view.cluster.all()][0],
     network: (id) => store.view.network.get(id),
     volumes: (source) =>
@@ -123,6 +127,15 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
       return service?.spec?.minAvailable ? ruleContextOf(service, store.view) : undefined;
     },
   };
+}
+
+function dependsOnJob(view: StoreView, serviceId: string, jobId: string): boolean {
+  const ids = new Set([serviceId]);
+  // The loop also visits the services that it adds.
+  for (const id of ids)
+    for (const { serviceName } of view.service.get(id)?.spec?.dependsOn ?? [])
+      for (const other of view.service.named(serviceName)) ids.add(other.id);
+  return ids.has(view.service.get(jobId)?.stepOf || jobId);
 }
 
 /** The node that the task waits for, or on which it has ended without being replaced yet; otherwise empty. */

@@ -21,7 +21,7 @@ import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
 import { imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
-import { isLost } from "../../model/task-state.ts";
+import { isLost, isWanted } from "../../model/task-state.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
 import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
 
@@ -31,15 +31,19 @@ export interface StoredRuleContext extends RuleContext {
 }
 
 /** The tasks of other services that are on a node, and whose database files have names that `service` may use too. */
-function otherServersOf(view: StoreView, service: Service): readonly Task[] {
+export function otherServersOf(view: StoreView, service: Service): readonly Task[] {
   const keys = rivalKeysOf(databasesOf(service));
   const near = new Set(keys.flatMap((key) => [...view.task.by("database", key)]));
   return [...near].filter(({ serviceId }) => serviceId !== service.id);
 }
 
-/** Whether the service of `server` has given up files that `service` wants, on any node. */
-function hasGivenUp(view: StoreView, server: Task, service: Service): boolean {
-  const [own, wanted] = [view.service.get(server.serviceId), databasesOf(service)];
+/** Whether `own`, the service of `server`, is gone or has given up files that `service` wants, on any node. */
+export function hasGivenUp(
+  own: Service | null | undefined,
+  server: Task,
+  service: Service,
+): boolean {
+  const wanted = databasesOf(service);
   const common = databasesOfTask(server).filter((a) => wanted.some((b) => mayBeSame(a, b)));
   return common.some(
     ({ key }) => !own || isStoppedOrAtZero(own) || databasesOf(own).every((one) => one.key !== key),
@@ -49,6 +53,8 @@ function hasGivenUp(view: StoreView, server: Task, service: Service): boolean {
 /** Whether `server` was told to start on the files that `task` has on its node, and no label allows both. */
 function occupiesFiles(view: StoreView, server: Task, task: Task): boolean {
   if (task.nodeId === "" || server.desiredState === TaskState.READY) return false;
+  // The scheduler keeps all other pairs apart.
+  if (isWanted(server) && !server.jobIteration && !task.jobIteration) return false;
   const [ours, theirs] = [task, server].map(({ serviceId }) => view.service.get(serviceId)?.spec);
   if (mayShareFiles(ours?.annotations, theirs?.annotations)) return false;
   const filesOf = (one: Task): readonly ServerFiles[] =>
@@ -79,7 +85,7 @@ export function ruleContextOf(
   const running = (): readonly Task[] => [...view.task.by("running", service.id)];
   const isConfirmed = (task: Task): boolean => !isUnconfirmed(task, node, nowMs);
   const former = new Map<string, readonly Task[]>();
-  let otherServers: readonly Task[] | undefined;
+  let otherServers: ReadonlyMap<boolean, readonly Task[]> | undefined;
   const isFormer = ({ serviceId }: Task): boolean =>
     serviceId !== service.id && !view.service.get(serviceId)?.spec;
   const formerWritersOf = (key: string): readonly Task[] => {
@@ -87,7 +93,7 @@ export function ruleContextOf(
     former.set(key, tasks);
     return tasks;
   };
-  const formerWriters = (task: Task): readonly Task[] => {
+  const otherWriters = (task: Task): readonly Task[] => {
     const keys = overlappingKeys(task.spec);
     const imageUsers = view.task.by("imageReplica", imageReplicaOf(task));
     if (keys.length === 0 && imageUsers.size === 0) return [];
@@ -95,11 +101,12 @@ export function ruleContextOf(
       ({ serviceId, nodeId }) =>
         !view.service.get(serviceId) && (task.slot > 0 || nodeId === task.nodeId),
     );
-    otherServers ??= otherServersOf(view, service);
-    const servers = otherServers.filter(
-      (server) => hasGivenUp(view, server, service) || occupiesFiles(view, server, task),
+    otherServers ??= Map.groupBy(otherServersOf(view, service), (server) =>
+      hasGivenUp(view.service.get(server.serviceId), server, service),
     );
-    return [...keys.flatMap(formerWritersOf), ...servers, ...formerImageUsers];
+    const [formerServers = [], current = []] = [otherServers.get(true), otherServers.get(false)];
+    const occupying = current.filter((server) => occupiesFiles(view, server, task));
+    return [...keys.flatMap(formerWritersOf), ...formerServers, ...occupying, ...formerImageUsers];
   };
   const owner = imageOwnerOf(service);
   const isOwn = (name: string): boolean =>
@@ -125,7 +132,7 @@ export function ruleContextOf(
       for (const slot of down.splice(0)) available.delete(slot);
       return available;
     },
-    formerWriters,
+    otherWriters,
     handoverHold: (task) => handoverHoldOn(view, task),
     hasUnconfirmed: () => (hasUnconfirmed ??= !running().every(isConfirmed)),
     noteDown: (slot) => void down.push(slot),

@@ -21,7 +21,7 @@ import { noteWait, OLD_TASK_WAIT_MS, predecessorIn } from "./stops.ts";
  * How often a waiting task polls the tasks of other services that may still write to its storage. Their events do not
  * trigger a plan for its own service.
  */
-const FORMER_WRITERS_CHECK_MS = 250;
+const OTHER_WRITERS_CHECK_MS = 250;
 
 /** Starts prepared tasks (desired state READY) when the stop rule allows it. A waiting task says what it waits for. */
 export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
@@ -74,7 +74,7 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   const decision = decide(ctx, { kind: "start", task, others, isOutOfTime });
   if (decision.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
-  if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);
+  if (ctx.otherWriters(task).length > 0) draft.wake(ctx.now + OTHER_WRITERS_CHECK_MS);
   if (isOccupied(ctx, slot) && !isOutOfTime) draft.wake(outOfTimeAt);
   // While the predecessor is still wanted, the plan that tries to stop it records why this task waits.
   if (predecessorIn(slot)) return;

@@ -5,17 +5,12 @@
 import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import type { ServerFiles } from "../../../contract/database-files.ts";
 import { unreportedSources } from "../../../model/data/bind-sources.ts";
-import {
-  mayShareFiles,
-  serverFilesIn,
-  serverFilesOn,
-} from "../../../model/data/database-servers.ts";
+import { mayShareFiles, serverFilesOn } from "../../../model/data/database-servers.ts";
 import { waitsForDependency } from "../../../model/replacement-phase.ts";
-import { isStoppedOrAtZero } from "../../../model/scale.ts";
 import { isOff } from "../../../model/task-state.ts";
 import { TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";
-import { databaseKey, isDatabaseServer, type NodeInfo } from "../node-info.ts";
+import { databaseKey, isActive, isDatabaseServer, type NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** A server that keeps the task off its files. */
@@ -32,23 +27,20 @@ function areAllowed(task: Task, server: Task, facts: ClusterFacts): boolean {
   return mayShareFiles(facts.serviceSpec(task.serviceId)?.annotations, other);
 }
 
-/** Whether the server's service has given its files up. */
-export function isFormerServer(server: Task, facts: ClusterFacts): boolean {
-  const spec = facts.serviceSpec(server.serviceId);
-  if (!spec || isStoppedOrAtZero({ spec, loadScale: null })) return true;
-  const kept = serverFilesIn(spec.task).map(({ key }) => key);
-  return !serverFilesIn(server.spec).some(({ key }) => kept.includes(key));
+/** Whether the server was told to stop, or its service was removed. Neither can be undone. */
+function isEnding(server: Task, facts: ClusterFacts): boolean {
+  return !isActive(server) || !facts.serviceSpec(server.serviceId);
 }
 
 /**
- * Whether the task has to keep away from the server of another service. The two may share a node if one of them is yet to be
- * started, and the other is going to end. The stop rule then delays that start (`manager/store/rule-context.ts`).
+ * Whether the task has to keep away from the server of another service. In the two exceptions, one of them is yet to be started,
+ * and the stop rule delays that start until the other has ended (`manager/store/rule-context.ts`).
  */
 function excludes(server: Task, task: Task, facts: ClusterFacts): boolean {
+  if (task.desiredState === TaskState.READY && isEnding(server, facts)) return false;
   // A job may take its turn on the files, as for an upgrade, while the database's task waits for it.
-  if (task.jobIteration && waitsForDependency(server)) return false;
-  if (task.desiredState !== TaskState.READY) return true;
-  return !server.jobIteration && !isFormerServer(server, facts);
+  const isAwaited = task.jobIteration !== null && waitsForDependency(server);
+  return !(isAwaited && facts.dependsOnJob(server.serviceId, task.serviceId));
 }
 
 /** The stop rule orders the tasks of one slot. */
@@ -142,7 +134,7 @@ export const databaseServerFilter: Filter = {
     if (!rival) return [];
     const [name, other] = [serviceNameOf(task), serviceNameOf(rival.server)];
     const isOwn = rival.server.serviceId === task.serviceId;
-    const end = isFormerServer(rival.server, info.facts)
+    const end = isEnding(rival.server, info.facts)
       ? `wait until ${other} has stopped, or run swarm node evict if its machine is off`
       : `stop ${other}, or mount another source in ${name}`;
     return [

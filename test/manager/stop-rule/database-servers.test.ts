@@ -309,19 +309,33 @@ describe("replicas of a database with one name for their files", () => {
       assert.deepEqual([seen.size, [...seen].at(-1)], [3, "db"]);
     });
 
-  it("of two services can exchange their volumes", async () => {
+  it("of two jobs run one after the other when both are released together", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    const seen = watchServers();
+    const dependsOn = [{ serviceName: "first", condition: ServiceDependencyCondition.COMPLETED }];
+    for (const name of ["a", "b"]) await addJob(name, dependsOn);
+    await cluster.pass(3);
+    await addJob("first");
+    await cluster.pass(60);
+    assert.deepEqual([...seen].toSorted(), ["a", "b", "first"]);
+  });
+
+  it("keep running while their update waits for another service's files, and follow the advice", async () => {
     cluster = await RuleCluster.open(1, "wait");
     await cluster.add("a", 1, server("a", "one"));
     await cluster.add("b", 1, server("b", "two"));
     const sources = (): readonly string[] =>
       ["a", "b"].flatMap((id) => cluster.running(id).flatMap(({ spec }) => volumeSources(spec)));
-    const seen = new Set<string>();
-    cluster.harness.store.onCommit(() => void seen.add(sources().join()));
     await cluster.harness.respec("a", (spec) => ({ ...spec, ...server("a", "two") }));
     await cluster.harness.respec("b", (spec) => ({ ...spec, ...server("b", "one") }));
     await cluster.pass(60);
+    assert.deepEqual(sources(), ["one", "two"]);
+    assert.match(cluster.waiting("b")?.status?.err ?? "", /uses the same files/);
+    for (const stopped of [true, false]) {
+      await cluster.harness.respec("a", (spec) => ({ ...spec, stopped }));
+      await cluster.pass(30);
+    }
     assert.deepEqual(sources(), ["two", "one"]);
-    assert.ok(!seen.has("one,one") && !seen.has("two,two"));
   });
 
   for (const [labels, doubled] of [

@@ -28,7 +28,7 @@ export const noVolumes = (service: Service) => ({
   isDelayed: () => false,
   available: () => new Set<number>(),
   noteDown: () => {},
-  formerWriters: () => [],
+  otherWriters: () => [],
   handoverHold: () => undefined,
   hasUnconfirmed: () => false,
 });
