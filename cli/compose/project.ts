@@ -124,8 +124,16 @@ export async function openProject(
   return { api, name, source, hasFiles: Boolean(outline), services: [...written, ...others] };
 }
 
+/** The project's service with that key. Its name in the swarm counts as its key. */
+export function findService({ services }: Project, key: string): ProjectService | undefined {
+  return (
+    serviceCalled(services, key) ??
+    services.find((own) => own.name === key && own.owner === own.key)
+  );
+}
+
 /**
- * The services with these keys, or without keys the active ones of the files. A service's name in the swarm counts as its key.
+ * The services with these keys, or without keys the active ones of the files.
  * @throws SwarmError `not-found`
  */
 export function servicesNamed(
@@ -135,9 +143,7 @@ export function servicesNamed(
   const { name, services } = project;
   if (keys.length === 0) return services.filter(({ isActive, isOrphan }) => isActive && !isOrphan);
   const found = keys.map((key) => {
-    const one =
-      serviceCalled(services, key) ??
-      services.find((own) => own.name === key && own.owner === own.key);
+    const one = findService(project, key);
     if (one) return one;
     const all = services.map((own) => own.key).join(", ");
     throw new SwarmError(

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { readService } from "../../client/calls/services.ts";
 import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import { containersOf } from "../../model/containers.ts";
@@ -76,6 +77,20 @@ describe("swarm compose stop, start, restart and kill", function () {
     );
     assert.equal(running(), "db web");
     assert.equal((await readService(rig.admin, "shop_web")).PreviousSpec, undefined);
+  });
+
+  it("takes the full name of another project's service in a project's folder, but not with -f", async () => {
+    rig.project(PROJECT);
+    await rig.deploy();
+    await eventually("the services run", () => running() === "db web");
+    rig.write("blog/compose.yaml", "services: { db: { image: other } }");
+    const checkout = process.cwd();
+    process.chdir(join(rig.root, "blog"));
+    using _ = { [Symbol.dispose]: () => process.chdir(checkout) };
+    assert.match(await rig.swarm("stop -f compose.yaml shop_web", 1), /Project blog has db/);
+    assert.match(await rig.swarm("stop shop_cache", 1), /Project blog has db/);
+    await rig.swarm("stop shop_web");
+    assert.equal(running(), "db");
   });
 
   it("restarts what says restart: true, and a service whose dependency is stopped", async () => {

@@ -8,6 +8,7 @@ import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import { projectSourceOf } from "../../compose/project-flags.ts";
 import {
+  findService,
   openProject,
   servicesNamed,
   withDependencies,
@@ -32,17 +33,25 @@ type Choose = (project: Project, named: readonly ProjectService[]) => readonly P
 
 const TIMEOUT_HELP = "Seconds until the tasks are killed, instead of their stop grace period";
 
-/** A short name such as `db` must not be taken for the beginning of an ID. */
-async function readNamed(api: Api, name: string): Promise<Service> {
+/** The service with exactly that name or ID. A short name such as `db` must not be taken for the beginning of an ID. */
+async function findNamed(api: Api, name: string): Promise<Service | undefined> {
   const service = await ifFound(readService(api, name));
-  if (service && (serviceName(service) === name || service.ID === name)) return service;
+  return service && (serviceName(service) === name || service.ID === name) ? service : undefined;
+}
+
+async function readNamed(api: Api, name: string): Promise<Service> {
+  const service = await findNamed(api, name);
+  if (service) return service;
   throw new SwarmError(
     "not-found",
     `no such service: ${name}. This folder has no Compose file, so give its full name (swarm service ls), or its project with -p`,
   );
 }
 
-/** The deployed services that a command means. Outside a project's folder, the names are those of the swarm. */
+/**
+ * The deployed services that a command means. Names are those of the project, or else those of the swarm, so that advice about
+ * another service works in any folder. With `-f` or `-p`, only the project counts.
+ */
 async function find(
   command: SwarmCommand,
   keys: readonly string[],
@@ -58,7 +67,13 @@ async function find(
     const api = await apiOf(command, context);
     return { api, services: await Promise.all(keys.map((key) => readNamed(api, key))) };
   }
-  return { api: project.api, services: deployedOf(choose(project, servicesNamed(project, keys))) };
+  const { api, source } = project;
+  const isChosen = source.name !== "" || Boolean(source.composeFile?.length);
+  if (!isChosen && keys.length > 0 && !keys.some((key) => findService(project, key))) {
+    const others = await Promise.all(keys.map((key) => findNamed(api, key)));
+    if (others.every((one) => one !== undefined)) return { api, services: others };
+  }
+  return { api, services: deployedOf(choose(project, servicesNamed(project, keys))) };
 }
 
 /** A sidecar runs in the tasks of its owner, so the two stop together. */
