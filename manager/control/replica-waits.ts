@@ -69,6 +69,8 @@ interface Cause {
   readonly state: string;
   readonly next: string;
   readonly alternatives: readonly string[];
+  /** Whether another database server has the data. The label for disposable data would start a second, empty database. @default false */
+  readonly isDataInUse?: boolean;
 }
 
 const constraintsOf = ({ spec }: Service): readonly string[] =>
@@ -213,6 +215,7 @@ function refusalCause(awaiting: Awaiting, host: Node): Cause | undefined {
     cause: "full",
     state: `cannot take it (${lacks.map(({ what }) => what).join(", ")})`,
     next: movesAway ? move : change,
+    isDataInUse: lacks.some(({ filter }) => filter === "database-server"),
     alternatives: movesAway ? [`To run it on ${hostname}, ${change}`] : [],
   };
 }
@@ -289,7 +292,7 @@ function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | 
     cause: found.cause,
     reason: `${awaited} on node ${hostname}, which ${found.state}`,
     next: found.next,
-    alternatives: [...optOutAdvice(awaiting), ...found.alternatives],
+    alternatives: [...(found.isDataInUse ? [] : optOutAdvice(awaiting)), ...found.alternatives],
   });
 }
 

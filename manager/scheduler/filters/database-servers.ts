@@ -136,7 +136,7 @@ export const databaseServerFilter: Filter = {
     const isOwn = rival.server.serviceId === task.serviceId;
     const end = isEnding(rival.server, info.facts)
       ? `wait until ${other} has stopped, or run swarm node evict if its machine is off`
-      : `stop ${other}, or mount another source in ${name}`;
+      : `run swarm stop ${other}, or mount another source in ${name}`;
     return [
       {
         what: "database files",
