@@ -139,12 +139,12 @@ type Subject = Pick<DataContext, "service" | "cluster">;
 
 /**
  * Whether no successor may overlap with the task, whatever update order the spec names. The successor would share the
- * task's implicit volumes, or miss what the task still writes there, or be a second server on a database's files. Only
- * a service that may start without its data accepts that risk, and only for volumes whose files are unchanged.
+ * task's implicit volumes, or miss what the task still writes there. Only a service that may start without its data
+ * accepts that risk, and only for volumes whose files are unchanged. A second server on a database's files needs its own label.
  */
 function mustRunAlone({ service, cluster }: Subject, task: Task): boolean {
-  if (hasWaitPolicy(service.spec, cluster))
-    return hasImplicitVolumes(task) || oneServerFiles(task, service.spec).length > 0;
+  if (oneServerFiles(task, service.spec).length > 0) return true;
+  if (hasWaitPolicy(service.spec, cluster)) return hasImplicitVolumes(task);
   return hasImageVolumes(task) || fileVolumesOf(task).length > 0;
 }
 

@@ -10,7 +10,7 @@ import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
 import { sharedDataOf } from "../../model/data/shared-data.ts";
 import { neededVolumes, storageOf } from "../../model/data/task-storage.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
-import { hasWaitPolicy, staysWithData } from "../../model/data/volume-policy.ts";
+import { staysWithData } from "../../model/data/volume-policy.ts";
 import { nameOf } from "../../model/owner.ts";
 import { slotCount } from "../../model/scale.ts";
 import { waitsForEviction } from "../../model/stop-rule.ts";
@@ -81,16 +81,15 @@ function separateCopiesNotice(view: StoreView, { service, stored }: Written): re
 }
 
 /** Whether the spec asks for `start-first`, which the stop rule does not grant to a database's server. */
-function stopsDatabaseFirst(view: StoreView, service: Written["stored"]): boolean {
+function stopsDatabaseFirst(service: Written["stored"]): boolean {
   const spec = service?.spec;
-  const [cluster] = view.cluster.all();
   const orders = [spec?.update?.order, spec?.rollback?.order];
   if (!spec || !orders.includes(UpdateConfigOrder.START_FIRST)) return false;
-  return hasWaitPolicy(spec, cluster) && oneServerFiles({ spec: spec.task }, spec).length > 0;
+  return oneServerFiles({ spec: spec.task }, spec).length > 0;
 }
 
-function databaseOrderNotice(view: StoreView, { service, stored }: Written): readonly string[] {
-  if (!stopsDatabaseFirst(view, service) || stopsDatabaseFirst(view, stored)) return [];
+function databaseOrderNotice({ service, stored }: Written): readonly string[] {
+  if (!stopsDatabaseFirst(service) || stopsDatabaseFirst(stored)) return [];
   const name = nameOf(service);
   return [
     `service ${name} stops its old task first in spite of start-first, because two database servers on the same files destroy them. ` +
@@ -141,7 +140,7 @@ export function dataNotices(view: StoreView, all: readonly Written[]): readonly 
     waitNotice("node", namesOf(waiting), mayOptOut) + readOnly,
     waitNotice("shared-storage", namesOf(beginning(waitsForWriter)), mayOptOut),
     ...all.flatMap((written) => separateCopiesNotice(view, written)),
-    ...all.flatMap((written) => databaseOrderNotice(view, written)),
+    ...all.flatMap(databaseOrderNotice),
     ...all.flatMap((written) => hiddenVolumeNotices(view, written)),
   ].filter(Boolean);
 }

@@ -3,6 +3,7 @@ import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "../../../contract/api/labels.t
 import type { ControlModules } from "../../../manager/control/context.ts";
 import { dataNotices } from "../../../manager/control/data-notices.ts";
 import { forecastTasks } from "../../../manager/control/explain.ts";
+import { replicaWaitOf } from "../../../manager/control/replica-waits.ts";
 import { factsOf } from "../../../manager/scheduler/cluster-facts.ts";
 import { databaseServerFilter } from "../../../manager/scheduler/filters/database-servers.ts";
 import { NodeSet } from "../../../manager/scheduler/node-set.ts";
@@ -147,6 +148,21 @@ describe("replicas of a database with one name for their files", () => {
       await cluster.pass(20);
       assert.deepEqual(cluster.nodes("beside"), ["node1"]);
     });
+
+  it("are not advised to start empty while another service's server has their data", async () => {
+    cluster = await RuleCluster.open(1, "wait");
+    const { store } = cluster.harness;
+    await store.update((tx) => {
+      const stored = tx.view.cluster.resolve("c1");
+      tx.update("cluster", { ...stored, spec: make("ClusterSpec") });
+    });
+    const { task } = replicas(bind("/srv/db"));
+    for (const id of ["db", "second"]) await cluster.add(id, 1, { task });
+    const waiting = { ...cluster.waiting("second")!, volumeNodeId: "node1" };
+    const { next, alternatives } = replicaWaitOf(store.view, waiting) ?? {};
+    assert.match(next ?? "", /swarm stop db/);
+    assert.deepEqual(alternatives, []);
+  });
 
   it("keep another service's server off a share while the first one's node is silent", async () => {
     await openWithShare();
@@ -343,7 +359,7 @@ describe("replicas of a database with one name for their files", () => {
     [{ [SHARES_DATA_LABEL]: "db" }, 2],
   ] as const)
     it(`have ${doubled} in a slot during a start-first update, with the labels ${JSON.stringify(labels)}`, async () => {
-      cluster = await RuleCluster.open(1, "wait");
+      cluster = await RuleCluster.open(1, "start-empty");
       const update = make("UpdateConfig", { order: UpdateConfigOrder.START_FIRST });
       await cluster.add("db", 1, { ...replicas(volume("rows"), labels), update });
       const seen = cluster.watch("db");
