@@ -20,6 +20,8 @@ import { sitesOf } from "./sites.ts";
 /** How many former sites are kept for one host name, and for one team or for all services without a team. A further one is refused. */
 export const FORMER_SITES_MAX = { name: 200, owner: 10_000 } as const;
 
+const LATER_PATHS_MAX = 50;
+
 /** The changed services by id; null for one that is removed. */
 export type ServiceChanges = ReadonlyMap<string, Service | null>;
 
@@ -52,12 +54,29 @@ export function formerSiteOf(path: string, serviceId: string, spec: ServiceSpec)
   const labels = { [STACK_LABEL]: labelOf(spec, STACK_LABEL), [TEAM_LABEL]: ownerOf(spec) };
   const annotations = { name: nameOf({ spec }), labels };
   const kept = make("ServiceSpec", { annotations, https: make("Https", { password, allow }) });
-  return { path, serviceId, spec: kept };
+  return { path, serviceId, spec: kept, laterPaths: [] };
 }
 
 /** Whether the stack's record has protected sites that 0.6.0 has removed, and that are not among the former sites yet. */
 export function hasUnrecordedSites({ removed, areSitesRecorded }: Stack): boolean {
   return !areSitesRecorded && removed.some(isProtected);
+}
+
+/** Whether `former` is the entry of a parent path of `site`, and does not list it yet. */
+function precedes(former: FormerSite, { path }: Site): boolean {
+  return path.startsWith(`${former.path}/`) && !former.laterPaths.includes(path);
+}
+
+/**
+ * Notes that `site` has been served without its former parents. It had to bring their protection then, so whatever it lacks now
+ * was ended by a user. A path that drops out of the list has to bring the protection again.
+ */
+function withLaterPath(list: readonly FormerSite[], site: Site): readonly FormerSite[] {
+  return list.map((one) =>
+    precedes(one, site)
+      ? { ...one, laterPaths: [...one.laterPaths, site.path].slice(-LATER_PATHS_MAX) }
+      : one,
+  );
 }
 
 /** `SiteCertificate.former_sites` after the changes, for each host name whose list they change. */
@@ -83,6 +102,12 @@ export function formerSitesAfter(
     [...service.by("site", site.name)].some(
       (one) => !changes.has(one.id) && serves(one.spec, site),
     );
+  // Before the new entries are added: a path that goes together with its parent has inherited the parent's protection.
+  for (const site of changed.flatMap(([id]) => servedSites(service.get(id)?.spec ?? null))) {
+    const list = listAt(site.name);
+    if (list.some((one) => precedes(one, site)) && !isTaken(site))
+      lists.set(site.name, withLaterPath(list, site));
+  }
   for (const [id, next] of changed) {
     const { spec: own, endedProtection: ended } = service.get(id) ?? {};
     // After a rollback under 0.6.0, only the service knows the sites that it has lost.
@@ -103,9 +128,11 @@ export function tooManyFormerSites(
   changes: ServiceChanges,
 ): SwarmError | undefined {
   const lists = formerSitesAfter(stored, changes);
+  const storedAt = (name: string): readonly FormerSite[] =>
+    stored.siteCertificate.get(name)?.formerSites ?? [];
   const added = [...lists].flatMap(([name, list]) =>
     list
-      .filter((one) => !stored.siteCertificate.get(name)?.formerSites.includes(one))
+      .filter((one) => !storedAt(name).some(({ spec }) => spec === one.spec))
       .map((one) => ({ ...one, name, beside: list.length })),
   );
   if (added.length === 0) return undefined;

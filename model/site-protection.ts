@@ -11,7 +11,6 @@ import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../prot
 import {
   isProtected,
   servedSites,
-  serves,
   tooManyFormerSites,
   type ServiceChanges as Changes,
   type SiteRecords,
@@ -264,24 +263,24 @@ function returnsElsewhere(
       );
     }),
   );
-  const holderOf = ({ name }: Site, url: string): Holder | undefined => {
+  const holderOf = (site: Site, url: string): Holder | undefined => {
     const former = stored.siteCertificate
-      .get(name)
-      ?.formerSites.find(({ path }) => name + path === url);
+      .get(site.name)
+      ?.formerSites.find(
+        (one) => site.name + one.path === url && !one.laterPaths.includes(site.path),
+      );
     return present.get(url) ?? (former && { ...former, isPresent: false });
   };
   // A service may end its own protection. That includes one that is created again, if the planner knows the protection
-  // from the stack's record: it passes that on, unless the user has ended it. If the record shows the service at this
-  // very site, it has already ended the protection that it had at a parent path.
+  // from the stack's record: it passes that on, unless the user has ended it.
   const remembered = (stored.stack.get(plannedStack ?? "")?.removed ?? []).filter(
     (spec) => nameOf({ spec }) === nameOf(next),
   );
-  const mayEnd = (last: Holder, kind: Kind, site: Site, url: string): boolean =>
+  const mayEnd = (last: Holder, kind: Kind): boolean =>
     last.serviceId === next.id ||
     (labelOf(last.spec, STACK_LABEL) === plannedStack &&
       nameOf(last) === nameOf(next) &&
-      (last.isPresent ||
-        remembered.some((spec) => has(spec, kind) || (url !== urlOf(site) && serves(spec, site)))));
+      (last.isPresent || remembered.some((spec) => has(spec, kind))));
   const written = [...changes.values()].flatMap((one) => one ?? []);
   for (const site of added) {
     // 3. A path also had the protection of its parent paths. Parents that are still served pass on their current protection.
@@ -294,7 +293,7 @@ function returnsElsewhere(
         has(next.spec, kind) ||
         valueOf(protectorOf(site, after, kind)?.spec ?? null, kind) === valueOf(last.spec, kind);
       const lacking = KINDS.filter(
-        (kind) => has(last.spec, kind) && !isKept(kind) && !mayEnd(last, kind, site, url),
+        (kind) => has(last.spec, kind) && !isKept(kind) && !mayEnd(last, kind),
       );
       if (lacking.length > 0) return takenOpen(site, last, lacking);
     }

@@ -10093,6 +10093,11 @@ export const descriptor = JSON.parse(`{
         "spec": {
          "type": "ServiceSpec",
          "id": 3
+        },
+        "laterPaths": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
         }
        }
       },

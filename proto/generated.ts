@@ -4524,6 +4524,8 @@ export interface FormerSite {
   readonly serviceId: string;
   /** Only the service's name, stack and team, and its password and ranges. */
   readonly spec: ServiceSpec | null;
+  /** The paths below it that a service has given up since, the latest last. They have their own entries if they were still protected. */
+  readonly laterPaths: readonly string[];
 }
 
 /** Written by manager/sites, except for `renewals_asked` and `former_sites`. It stays after its site is removed, until it expires and has no former sites. */

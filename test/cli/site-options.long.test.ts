@@ -112,6 +112,28 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), ["", ""]);
   });
 
+  it("stay ended after down for a path below another service's former site, until that has returned", async () => {
+    const comeAndGo = async () => {
+      await create("--https shop.test:80 --https-password staff");
+      await rig.swarm("service rm loose");
+    };
+    const PATH = "--https web=shop.test/app:80";
+    await comeAndGo();
+    assert.match(await rig.up(web(), PATH, 1), /had at service loose/);
+    await rig.up(web(), `${PATH} --https-option web.password=staff`);
+    await rig.swarm("stack rm shop");
+    assert.match(await rig.up(web(), `-p new ${PATH}`, 1), /had in stack shop/);
+    await rig.up(web());
+    await rig.up(web(), "--https-option web.password=");
+    await rig.swarm("stack rm shop");
+    await rig.up(web());
+    assert.equal(await rig.labels("skep.https"), "shop_web=shop.test/app:80");
+    assert.deepEqual(await protection(), ["", ""]);
+    await rig.swarm("stack rm shop");
+    await comeAndGo();
+    assert.match(await rig.up(web(), "", 1), /had at service loose/);
+  });
+
   it("are demanded of a service that its stack's record has forgotten", async () => {
     await rig.up(web(), `${SITE} ${LOCK}`);
     await rig.swarm("stack rm shop");
