@@ -5833,6 +5833,10 @@ export const descriptor = JSON.parse(`{
          "type": "int64",
          "id": 1080
         },
+        "sharedBackupAtMs": {
+         "type": "int64",
+         "id": 1960
+        },
         "intent": {
          "type": "ServiceIntent",
          "id": 1450

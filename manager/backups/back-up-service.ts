@@ -198,6 +198,10 @@ export async function backUpService(
       warning: withWarning(earlier?.warning ?? "", attempt.warning),
     };
     tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
+    if (error !== "" || now.spec?.volumeBackup) return;
+    // If this service goes, one of the others makes the set. Its backup is not due before the next scheduled time.
+    for (const other of new Coverage(tx.view).savedOnlyByOthers(replicas))
+      if (other.id !== now.id) tx.update("service", { ...other, sharedBackupAtMs: triedAtMs });
   };
   // Record the new sets before old ones expire. If the write fails, the attempt is repeated, and each repetition would
   // otherwise push out another old set.

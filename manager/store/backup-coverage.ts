@@ -169,7 +169,16 @@ export class Coverage {
     );
   }
 
-  /** Since when the service's schedule counts. For the swarm's, that is not before the service had a volume. */
+  /** The services that have volumes in `sets`, and make no set under their own names. */
+  savedOnlyByOthers(sets: readonly PlannedSet[]): readonly Service[] {
+    const { mounting } = volumeLookupOf(this.#view);
+    const users = sets.flatMap(({ volumes }) => volumes.flatMap((one) => [...mounting(one)]));
+    return [...new Set(users)].filter(
+      (service) => this.setsWith(service).length > 0 && this.setsOf(service).length === 0,
+    );
+  }
+
+  /** Since when the service's schedule counts. For the swarm's, that is not before the service had a volume, or another service's set last saved it. */
   setAtMs(service: Service): number {
     if (service.spec?.volumeBackup) return service.backupScheduleSetAtMs;
     const [cluster] = this.#view.cluster.all();
@@ -179,6 +188,7 @@ export class Coverage {
       cluster?.backupScheduleSetAtMs ?? 0,
       service.meta?.createdAtMs ?? 0,
       service.backupScheduleSetAtMs,
+      service.sharedBackupAtMs,
       copies.length > 0 ? firstMs : 0,
     );
   }

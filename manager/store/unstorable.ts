@@ -28,6 +28,7 @@ const LEADERS_OWN: ReadonlySet<string> = new Set([
   "Cluster.damagedBackups",
   "DamagedCopy",
   "FormerSite",
+  "Service.sharedBackupAtMs",
   "SiteCertificate.formerSites",
   "Stack.areSitesRecorded",
   "VolumeCopy.unstartedReplicas",

@@ -194,6 +194,17 @@ describe("the swarm's backup schedule", () => {
     assert.match(warnings(), /Volume config of app\.1 .* restore --set app\.1\/\S+ app\.1$/m);
   });
 
+  it("goes on at the next scheduled time when the service that makes a shared set is removed", async () => {
+    await run({ app: ["files"], cron: ["files"] });
+    await night();
+    await until(() => operations().some(isOver));
+    await world.store.update((tx) => tx.remove("service", tx.view.service.resolve("app")));
+    assert.deepEqual(due(), []);
+    await night();
+    await until(() => saved().includes("cron.1/files"));
+    assert.deepEqual(saved(), ["app.1/files", "cron.1/files"]);
+  });
+
   it("restores a set that has the name of the service with which it is shared", async () => {
     await run({ app: ["files"], cron: ["files", "spool"] });
     await backUp("cron");
