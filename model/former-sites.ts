@@ -20,6 +20,7 @@ import { sitesOf } from "./sites.ts";
 /** How many former sites are kept for one host name, and for one team or for all services without a team. A further one is refused. */
 export const FORMER_SITES_MAX = { name: 200, owner: 10_000 } as const;
 
+/** How many paths `FormerSite.later_paths` has at most. */
 const LATER_PATHS_MAX = 50;
 
 /** The changed services by id; null for one that is removed. */
@@ -63,7 +64,7 @@ export function hasUnrecordedSites({ removed, areSitesRecorded }: Stack): boolea
 }
 
 /** Whether `former` is the entry of a parent path of `site`, and does not list it yet. */
-function precedes(former: FormerSite, { path }: Site): boolean {
+function lacksPath(former: FormerSite, { path }: Site): boolean {
   return path.startsWith(`${former.path}/`) && !former.laterPaths.includes(path);
 }
 
@@ -73,7 +74,7 @@ function precedes(former: FormerSite, { path }: Site): boolean {
  */
 function withLaterPath(list: readonly FormerSite[], site: Site): readonly FormerSite[] {
   return list.map((one) =>
-    precedes(one, site)
+    lacksPath(one, site)
       ? { ...one, laterPaths: [...one.laterPaths, site.path].slice(-LATER_PATHS_MAX) }
       : one,
   );
@@ -102,10 +103,16 @@ export function formerSitesAfter(
     [...service.by("site", site.name)].some(
       (one) => !changes.has(one.id) && serves(one.spec, site),
     );
-  // Before the new entries are added: a path that goes together with its parent has inherited the parent's protection.
+  // A path below a protected site may have had only that site's protection, and then no entry of its own records it.
+  const inherits = ({ name, path }: Site): boolean =>
+    [...service.by("site", name)].some(
+      ({ spec }) =>
+        isProtected(spec) &&
+        servedSites(spec).some((one) => one.name === name && path.startsWith(`${one.path}/`)),
+    );
   for (const site of changed.flatMap(([id]) => servedSites(service.get(id)?.spec ?? null))) {
     const list = listAt(site.name);
-    if (list.some((one) => precedes(one, site)) && !isTaken(site))
+    if (list.some((one) => lacksPath(one, site)) && !isTaken(site) && !inherits(site))
       lists.set(site.name, withLaterPath(list, site));
   }
   for (const [id, next] of changed) {
@@ -130,6 +137,7 @@ export function tooManyFormerSites(
   const lists = formerSitesAfter(stored, changes);
   const storedAt = (name: string): readonly FormerSite[] =>
     stored.siteCertificate.get(name)?.formerSites ?? [];
+  // An entry that only gets a later path keeps its spec object, and is not new.
   const added = [...lists].flatMap(([name, list]) =>
     list
       .filter((one) => !storedAt(name).some(({ spec }) => spec === one.spec))

@@ -2830,7 +2830,7 @@ export interface Service {
   readonly backupScheduleSetAtMs: number;
   /** When its backup rule last changed so that sets may expire sooner; 0 = never. Written with the spec. */
   readonly backupRuleChangedAtMs: number;
-  /** When another service's set last saved its volumes, while it made no set of its own; 0 = never. Written by manager/backups. */
+  /** When other services' sets last had all its volumes, while it made no set of its own; 0 = never. Written by manager/backups. */
   readonly sharedBackupAtMs: number;
   /** Null unless the last write by a user was a stop, start, restart or removal in dependency order. */
   readonly intent: ServiceIntent | null;

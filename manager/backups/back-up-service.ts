@@ -23,6 +23,7 @@ import type {
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { Busy } from "../node-work/leases.ts";
 import { warn } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
@@ -198,10 +199,6 @@ export async function backUpService(
       warning: withWarning(earlier?.warning ?? "", attempt.warning),
     };
     tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
-    if (error !== "" || now.spec?.volumeBackup) return;
-    // If this service goes, one of the others makes the set. Its backup is not due before the next scheduled time.
-    for (const other of new Coverage(tx.view).savedOnlyByOthers(replicas))
-      if (other.id !== now.id) tx.update("service", { ...other, sharedBackupAtMs: triedAtMs });
   };
   // Record the new sets before old ones expire. If the write fails, the attempt is repeated, and each repetition would
   // otherwise push out another old set.
@@ -215,4 +212,28 @@ export async function backUpService(
   if (attempt.warning !== noted)
     await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
   if (failure !== undefined) throw failure;
+  await noteSharedBackups(replicas, modules, attempt.signal);
+}
+
+/**
+ * Notes in the services whose volumes only others save when all of them were last saved. If one of those others goes, the
+ * service makes the set itself, at the next scheduled time and not at once.
+ */
+async function noteSharedBackups(
+  sets: readonly ReplicaVolumes[],
+  { store }: Pick<DataModules, "store">,
+  signal: AbortSignal,
+): Promise<void> {
+  const coverage = new Coverage(store.view);
+  const { mounting } = volumeLookupOf(store.view);
+  const users = new Set(
+    sets.flatMap(({ volumes }) => volumes.flatMap((one) => [...mounting(one)])),
+  );
+  const times = [...users].map((user) => [user.id, coverage.savedByOthersAtMs(user)] as const);
+  for (const [id, sharedBackupAtMs] of times.filter(([, atMs]) => atMs > 0))
+    await store.update((tx) => {
+      const user = tx.view.service.get(id);
+      if (user && user.sharedBackupAtMs !== sharedBackupAtMs)
+        tx.update("service", { ...user, sharedBackupAtMs });
+    }, signal);
 }

@@ -169,13 +169,12 @@ export class Coverage {
     );
   }
 
-  /** The services that have volumes in `sets`, and make no set under their own names. */
-  savedOnlyByOthers(sets: readonly PlannedSet[]): readonly Service[] {
-    const { mounting } = volumeLookupOf(this.#view);
-    const users = sets.flatMap(({ volumes }) => volumes.flatMap((one) => [...mounting(one)]));
-    return [...new Set(users)].filter(
-      (service) => this.setsWith(service).length > 0 && this.setsOf(service).length === 0,
+  /** The time of the oldest among the latest backups that have the service's volumes; 0 if it makes a set itself, or one has none. */
+  savedByOthersAtMs(service: Service): number {
+    const times = this.setsWith(service).map(({ service: saver }) =>
+      saver.id === service.id ? 0 : (saver.backupStatus?.madeAtMs ?? 0),
     );
+    return times.length > 0 ? times.reduce((a, b) => Math.min(a, b)) : 0;
   }
 
   /** Since when the service's schedule counts. For the swarm's, that is not before the service had a volume, or another service's set last saved it. */

@@ -134,6 +134,16 @@ describe("the options of a project's sites", function () {
     assert.match(await rig.up(web(), "", 1), /had at service loose/);
   });
 
+  it("are demanded of a path that has only inherited what its former parent had", async () => {
+    await rig.up(web(), `${SITE} --https-option web.password=staff`);
+    for (const site of ["shop.test/a:80 --https-password staff", "shop.test/a/b:80"]) {
+      await create(`--https ${site}`);
+      await rig.swarm("service rm loose");
+    }
+    await rig.up(web(), "--https-option web.password=");
+    assert.match(await create("--https shop.test/a/b:80", 1), /had at service loose/);
+  });
+
   it("are demanded of a service that its stack's record has forgotten", async () => {
     await rig.up(web(), `${SITE} ${LOCK}`);
     await rig.swarm("stack rm shop");

@@ -205,6 +205,21 @@ describe("the swarm's backup schedule", () => {
     assert.deepEqual(saved(), ["app.1/files", "cron.1/files"]);
   });
 
+  it("goes on at once when a service is removed whose set has failed, although another set was made", async () => {
+    await run({ a: ["one"], b: ["two"], reader: ["one:ro", "two:ro"] });
+    world.clock.set(DAY_MS - ((world.clock.now() - 3 * 3_600_000) % DAY_MS));
+    const triedAtMs = world.clock.now() + 1;
+    await world.store.update((tx) => {
+      const backupStatus = make("BackupStatus", { triedAtMs, error: "failed" });
+      tx.update("service", { ...tx.view.service.resolve("b"), backupStatus });
+    });
+    await world.clock.advance(10_000);
+    await until(() => operations().some(isOver));
+    await world.lead(false);
+    await world.store.update((tx) => tx.remove("service", tx.view.service.resolve("b")));
+    assert.deepEqual([saved(), due()], [["a.1/one"], ["reader"]]);
+  });
+
   it("restores a set that has the name of the service with which it is shared", async () => {
     await run({ app: ["files"], cron: ["files", "spool"] });
     await backUp("cron");
