@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { readService } from "../../client/calls/services.ts";
 import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import { containersOf } from "../../model/containers.ts";
@@ -83,13 +82,10 @@ describe("swarm compose stop, start, restart and kill", function () {
     rig.project(PROJECT);
     await rig.deploy();
     await eventually("the services run", () => running() === "db web");
-    rig.write("blog/compose.yaml", "services: { db: { image: other } }");
-    const checkout = process.cwd();
-    process.chdir(join(rig.root, "blog"));
-    using _ = { [Symbol.dispose]: () => process.chdir(checkout) };
-    assert.match(await rig.swarm("stop -f compose.yaml shop_web", 1), /Project blog has db/);
-    assert.match(await rig.swarm("stop shop_cache", 1), /Project blog has db/);
-    await rig.swarm("stop shop_web");
+    const blog = { files: { "compose.yaml": "name: blog\nservices: { db: { image: other } }" } };
+    for (const line of ["stop -f compose.yaml shop_web", "stop shop_cache"])
+      assert.match(await rig.swarm(line, 1, blog), /Project blog has db/);
+    await rig.swarm("stop shop_web", 0, blog);
     assert.equal(running(), "db");
   });
 

@@ -55,7 +55,7 @@ export async function openProjectRig(log?: Logger) {
 
   async function swarm(line: string, expected: Ending = 0, world: World = {}): Promise<string> {
     const env = { SWARM_HOST: cluster.server.addresses[0]!, ...world.env };
-    const run = await runSwarm(splitWords(line), undefined, { ...world, env, files });
+    const run = await runSwarm(splitWords(line), undefined, { files, ...world, env });
     return assertEnding(run, expected, line);
   }
   function write(name: string, content: string, mode = 0o644): void {
