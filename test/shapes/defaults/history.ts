@@ -50,6 +50,8 @@ export class DefaultsHistory extends History {
   readonly #files = new Set<string>();
   /** Since when the database has lacked a replica on a node in reach; Infinity once the doctor has said so. */
   #downSinceMs: number | undefined;
+  /** The replicas that have run at some time since `#downSinceMs`. */
+  #upMeanwhile = new Set<string>();
   /** Since when the node of each web program has been lost. */
   readonly #lostSinceMs = new Map<Program, number>();
 
@@ -304,7 +306,13 @@ export class DefaultsHistory extends History {
         !up.some(({ node }) => node.id === task.nodeId),
     );
     if (up.length + unreported.length >= replicas) return void (this.#downSinceMs = undefined);
-    const sinceMs = (this.#downSinceMs ??= cluster.nowMs);
+    // One replica may return just as another goes down. Then none has stayed down, and the time counts anew.
+    for (const { replica } of up) this.#upMeanwhile.add(replica);
+    if (this.#downSinceMs === undefined || this.#upMeanwhile.size >= replicas) {
+      this.#downSinceMs = cluster.nowMs;
+      this.#upMeanwhile = new Set(up.map(({ replica }) => replica));
+    }
+    const sinceMs = this.#downSinceMs;
     if (cluster.nowMs - sinceMs < FINDING_MAX_MS) return;
     const findings = (await cluster.client().health()).filter(({ Level }) => Level !== "note");
     demand(
