@@ -161,19 +161,24 @@ function handedOver({ handover }: Stored): readonly Claim[] {
 
 /** The error for a path that was removed together with its protected parent, and comes back without it. */
 function returnsAlone(
-  { stack }: Stored,
+  { stack, siteCertificate }: Stored,
   paths: readonly Claim[],
   after: ByUrl,
 ): SwarmError | undefined {
   if (paths.length === 0) return undefined;
   const specs = [...stack.all()].flatMap(({ removed }) => removed.map((spec) => ({ spec })));
   const removed = groupBy(claimsOf(specs), urlOf);
+  // A path that has been served since its parent went has not inherited from it.
+  const hasOutlived = (site: Claim, above: Claim): boolean =>
+    (siteCertificate.get(site.name)?.formerSites ?? []).some(
+      ({ path, laterPaths }) => path === above.path && laterPaths.includes(site.path),
+    );
   for (const site of paths.filter((one) => removed.has(urlOf(one))))
     for (const kind of KINDS) {
       const above = protectorOf(site, removed, kind);
       if (!above || above.path === site.path || ownerOf(above.spec) !== ownerOf(site.spec))
         continue;
-      if (!after.has(urlOf(above)) && !protectorOf(site, after, kind))
+      if (!after.has(urlOf(above)) && !protectorOf(site, after, kind) && !hasOutlived(site, above))
         return failedPrecondition(
           `${urlOf(site)} of service ${nameOf(site)} would come back without the skep.https.${kind} that it inherited from ${urlOf(above)}. ` +
             `Deploy ${nameOf(above)} first or with it. Or give it its own, which you can end afterwards: swarm up ${optionsOf(above, `--https-option ${keyOf(site)}.`, "=")}`,

@@ -134,6 +134,17 @@ describe("the options of a project's sites", function () {
     assert.match(await rig.up(web(), "", 1), /had at service loose/);
   });
 
+  it("stay ended after down for a path below the former site of another project", async () => {
+    await rig.up(web(), `-p old ${SITE} --https-option web.password=staff`);
+    await rig.swarm("stack rm old");
+    await rig.up(web(), "--https web=shop.test/app:80 --https-option web.password=staff");
+    await rig.up(web(), "--https-option web.password=");
+    await rig.swarm("stack rm shop");
+    await rig.up(web());
+    assert.equal(await rig.labels("skep.https"), "shop_web=shop.test/app:80");
+    assert.deepEqual(await protection(), ["", ""]);
+  });
+
   it("are demanded of a path that has only inherited what its former parent had", async () => {
     await rig.up(web(), `${SITE} --https-option web.password=staff`);
     for (const site of ["shop.test/a:80 --https-password staff", "shop.test/a/b:80"]) {
