@@ -56,7 +56,7 @@ function dataIdOf({ nodeId, volume }: Source, { store }: DataModules): string {
 
 export function changedMeanwhile({ volume: { name } }: FoundVolume): SwarmError {
   return failedPrecondition(
-    `files of volume ${name} have changed while they were read, so the backup was not kept. A program that is not a task writes to them, or a task has started meanwhile: try again when it does not run`,
+    `files of volume ${name} have changed while they were read, so the backup was not kept. A task has started meanwhile, or something writes to them that does not mount this volume, such as a service with the same directory under another name. Try again when that does not run`,
     { details: { reason: "changed-meanwhile", kind: "volume", name } },
   );
 }

@@ -90,7 +90,9 @@ function startProgress(view: StoreView, service: WithIntent, nowMs: number): Pro
   const isEarly = !tasks.some(state.hasEnded) && nowMs - sinceMs < DEFAULTS.updateDeadlineMs;
   if (isEarly && !rollout.isRetried) return {};
   const verb = goal === "completed" ? "complete" : "start";
-  return { error: `${name} did not ${verb}: ${rollout.reason}. ${next}` };
+  // A task without a node has no log.
+  const look = rollout.state === "unplaceable" ? `Next: swarm task why ${name}` : next;
+  return { error: `${name} did not ${verb}: ${rollout.reason}. ${look}` };
 }
 
 /**

@@ -7,7 +7,7 @@ import type { ServerFiles } from "../../../contract/database-files.ts";
 import { unreportedSources } from "../../../model/data/bind-sources.ts";
 import { mayShareFiles, serverFilesOn } from "../../../model/data/database-servers.ts";
 import { waitsForDependency } from "../../../model/replacement-phase.ts";
-import { isOff } from "../../../model/task-state.ts";
+import { hostnameOf, isLost, isOff } from "../../../model/task-state.ts";
 import { TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { ClusterFacts } from "../cluster-facts.ts";
 import { databaseKey, isActive, isDatabaseServer, type NodeInfo } from "../node-info.ts";
@@ -105,6 +105,16 @@ function labelFor({ server }: Rival): string {
   return `set the label ${SHARES_DATA_LABEL}=${serviceNameOf(server)}`;
 }
 
+/** How another service's server comes to an end, or the service `name` avoids it. */
+function endOf(server: Task, name: string, facts: ClusterFacts): string {
+  const other = serviceNameOf(server);
+  if (!isEnding(server, facts))
+    return `run swarm stop ${other}, or mount another source in ${name}`;
+  if (!isLost(facts.node(server.nodeId))) return `wait until ${other} has stopped`;
+  const host = hostnameOf(server.nodeId, facts.node);
+  return `bring back node ${host}, where ${other} may still run, or if it is off, run swarm node evict ${host}`;
+}
+
 function unreportedOn(task: Task, { facts }: NodeInfo, node: Node | undefined): readonly string[] {
   return node ? unreportedSources(task, facts.serviceSpec(task.serviceId) ?? null, node) : [];
 }
@@ -134,9 +144,7 @@ export const databaseServerFilter: Filter = {
     if (!rival) return [];
     const [name, other] = [serviceNameOf(task), serviceNameOf(rival.server)];
     const isOwn = rival.server.serviceId === task.serviceId;
-    const end = isEnding(rival.server, info.facts)
-      ? `wait until ${other} has stopped, or run swarm node evict if its machine is off`
-      : `run swarm stop ${other}, or mount another source in ${name}`;
+    const end = endOf(rival.server, name, info.facts);
     return [
       {
         what: "database files",

@@ -291,12 +291,13 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   }
 }
 
-/** Reminds the user that the password or allowlist of a site ends with the site. */
-function protectionRemark(spec: ServiceSpec): string {
-  const labels = protectionOf(spec);
-  return labels.length === 0
-    ? ""
-    : `. Its protection ends too: give ${labels.join(" and ")} again with the site`;
+/** Says what becomes of a removed site's password or allowlist. It stays with the address, but does not cover a successor. */
+function protectionRemark(spec: ServiceSpec, hasSuccessor: boolean): string {
+  const labels = protectionOf(spec).join(" and ");
+  if (labels === "") return "";
+  return hasSuccessor
+    ? `. Its protection ends too: give ${labels} again with the site`
+    : `. It returns only with ${labels}`;
 }
 
 type Holders = ReadonlyMap<string, ServiceSpec>;
@@ -343,7 +344,8 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   for (const [site, spec] of before) {
     if (after.has(site)) continue;
     const entry = entriesOf(spec.Labels?.[HTTPS_LABEL])[sitesIn(spec).indexOf(site)];
-    const text = `The site ${site} of ${nameOf(spec)} ends${successorRemark(site, after)}. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${protectionRemark(spec)}`;
+    const successor = successorRemark(site, after);
+    const text = `The site ${site} of ${nameOf(spec)} ends${successor}. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${protectionRemark(spec, successor !== "")}`;
     yield effect("site", "end", "risky")(nameOf(spec), site, text);
   }
 }
