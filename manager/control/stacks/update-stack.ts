@@ -402,9 +402,8 @@ export const getStackOutcome: Rpc<"getStackOutcome"> = async (modules, request, 
   );
   const usages: Usages = new Map();
   const forecasts: [string, PlanServiceResponse][] = [];
-  for (const object of request.withForecasts && done.refusals.length === 0
-    ? changes.values()
-    : []) {
+  const hasForecasts = request.withForecasts && done.refusals.length === 0;
+  for (const object of hasForecasts ? changes.values() : []) {
     if (!object) continue;
     await clock.turn();
     const stored = store.view.service.get(object.id)?.spec ?? null;
