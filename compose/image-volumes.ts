@@ -1,6 +1,8 @@
 /**
- * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups and releases without a gap.
- * It also warns of anonymous volumes that a node does not keep, although their service may not start empty.
+ * Advice about volumes that only an image declares (`VOLUME` in its Dockerfile). Nodes keep such a volume for the
+ * replica's next task, but it may have no scheduled backups, and it makes updates stop-first, which causes downtime.
+ * Also warns of anonymous volumes that are lost with their task, unless the service accepts that with the label
+ * `skep.volume=start-empty`.
  */
 import type { NodeVolume } from "../contract/api/data-types.ts";
 import type { Service } from "../contract/api/service-types.ts";
@@ -39,7 +41,8 @@ function notesOn(
     !isBackedUp(service) &&
     `${Spec.Name} keeps ${paths.join(", ")} in a volume of its image, which has no scheduled backups. ` +
       'If those files matter, set a backup schedule. If not, add skep.backup.none: "true" to its deploy.labels.';
-  // Such a task stops first whatever its spec says. If the spec shows that too, the deployment has the note.
+  // A task with an image volume is updated stop-first even if its spec says start-first. If the spec itself implies
+  // stop-first, the deployment's plan already warns of the downtime, so do not repeat that here.
   const interrupted = seemsToStartFirst(Spec) && interruptionNote(Spec, runningCount, paths);
   return [unsaved, interrupted].flatMap((note) => note || []);
 }

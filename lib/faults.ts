@@ -7,10 +7,16 @@ import { hasReason, isRetryable, isSwarmError } from "./errors.ts";
 
 export const FAULTS_MAX = 100;
 
-/** Work counts as well again after twice its longest pause between two failures, and this much more. */
+/**
+ * A fault is no longer listed once its work has not failed for twice the longest interval between its failures, plus
+ * this margin.
+ */
 const QUIET_MS = 10_000;
 
-/** Stands for the pause between a user's requests, so that their fault is still shown when the doctor is asked next. */
+/**
+ * The `everyMs` for failing requests, which have no retry interval of their own. It keeps their fault listed long
+ * enough for a user to run `swarm doctor` afterwards.
+ */
 export const REQUESTS_APART_MS = 30_000;
 
 /** How many failures without a success make a fault, and how far apart they may be. */
@@ -49,7 +55,8 @@ interface Streak extends Fault {
 }
 
 /**
- * Expected errors pass by themselves or have a finding of their own: no leader, a node that does not answer, a full disk.
+ * Classifies an error. Expected errors do not count as faults, because they are transient or another check of `swarm
+ * doctor` reports them: no leader, a node that does not answer, a full disk.
  */
 export function natureOf(error: unknown): "expected" | keyof typeof STREAKS {
   if (hasReason(error, "too-large")) return "fault";
@@ -69,7 +76,10 @@ function keyOf({ loop, kind = "", id = "" }: Work): string {
 /** Has no timer: a fault that is not repeated, such as that of a removed object, is left out when the list is read. */
 export class Faults {
   readonly clock: Clock;
-  /** Set whenever a fault is repeated, for the one reader that follows them. */
+  /**
+   * Set whenever work fails and has failed often enough to be a fault. Its only waiter is the loop that reports faults
+   * as conditions of the node (node/fault-conditions.ts).
+   */
   readonly repeated = new AutoResetEvent();
   readonly #streaks = new Map<string, Streak>();
 
@@ -117,7 +127,10 @@ export class Faults {
     return times;
   }
 
-  /** Like {@link failed}, for work that others may refuse, or that depends on the machine: only bugs count. */
+  /**
+   * Like {@link failed}, but counts only bugs: `internal` errors and unexpected exceptions. For work that can also fail
+   * in normal operation, because a peer refuses it, a connection closes or a system call fails.
+   */
   caught(work: Work, error: unknown): void {
     const isBug = isSwarmError(error)
       ? error.code === "internal"
@@ -129,7 +142,10 @@ export class Faults {
     if (this.#streaks.size > 0) this.#streaks.delete(keyOf(work));
   }
 
-  /** For work that this process no longer does. What it still does is noted again by its next failures. */
+  /**
+   * Forgets all failures, for when this process stops doing some work, as at the end of its leadership. Work that it
+   * still does becomes a fault again if it keeps failing.
+   */
   clear(): void {
     this.#streaks.clear();
   }
@@ -148,6 +164,9 @@ export class Faults {
 }
 
 export interface WithFaults {
-  /** @default nothing is noted, and so the error of one object ends its whole loop */
+  /**
+   * Where failures are recorded. A loop skips a failing object only if it can record the failure here.
+   * @default nothing is recorded, and the error of one object ends its whole loop
+   */
   readonly faults?: Faults | undefined;
 }

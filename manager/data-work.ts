@@ -229,7 +229,8 @@ export class DataWork {
       case "listVolumes":
         return sendInventory(await this.#listVolumes(work.listVolumes, modules, signal), client);
       case "planMoves": {
-        // A limit is no reason for data to stay behind. The move itself checks it.
+        // Plan as if forced: a limit on stopping replicas, such as `skep.min-available`, must not exclude their data
+        // from the plan. The move itself checks those limits.
         const plan = await planMoves(work.planMoves, { ...modules, isForced: true }, signal);
         return client.send({ kind: "inventory", inventory: make("Inventory", { plan }) });
       }

@@ -1,4 +1,8 @@
-/** Decides who gets replies without values, and keeps requests from guessing a hidden value. */
+/**
+ * Decides who gets replies "without values": with everything redacted that may hold a password, such as environment
+ * variables, command arguments and labels (hidden-values.ts). Also refuses filters that could test a guess of a
+ * redacted value.
+ */
 import type { OwnRouteKey } from "../../contract/routes/table.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { filterValues } from "../filters.ts";
@@ -22,11 +26,15 @@ const WITHOUT_VALUES: ReadonlySet<OwnRouteKey | undefined> = new Set<OwnRouteKey
   "GET /skep/v1/proxy",
   "GET /skep/v1/sites",
   "GET /skep/v1/renewals",
-  // Its checks get the errors as the routes for their facts show them (read-facts.ts).
+  // The health checks' input is already redacted: read-facts.ts hides text in errors wherever the route for the same
+  // data would hide it from this caller.
   "GET /skep/v1/health",
 ]);
 
-/** The routes that show the swarm's own settings, or the volumes of others, also to an operator with a team or a label. */
+/**
+ * The routes that are redacted even for an operator, if that operator is restricted to a team or a label. Their replies
+ * go beyond that restriction: they have the swarm's own settings, or the volumes of others.
+ */
 const BEYOND_LABELS: ReadonlySet<OwnRouteKey | undefined> = new Set<OwnRouteKey>([
   "GET /info",
   "GET /volumes",
@@ -34,8 +42,9 @@ const BEYOND_LABELS: ReadonlySet<OwnRouteKey | undefined> = new Set<OwnRouteKey>
 ]);
 
 /**
- * Whether `person` gets the replies of a route without values; `key` is undefined for a route of the engine. A request
- * acts for one team or for the whole swarm, with the role there, so that role holds for every object in the reply.
+ * Whether a route's replies are redacted for `person`; `key` is undefined for a route that is proxied to the Docker
+ * engine. One role check covers every object in the reply, because a request acts either for one team or for the whole
+ * swarm, and `person` has the role for that scope.
  */
 export function hidesValues(person: Person, key: OwnRouteKey | undefined): boolean {
   if (WITHOUT_VALUES.has(key)) return false;

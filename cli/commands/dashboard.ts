@@ -10,7 +10,10 @@ import { openBrowser } from "../dashboard/open-browser.ts";
 import { serveDashboard } from "../dashboard/serve.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 
-/** How long a browser has to read the file with the link, if the command has nothing else to wait for. */
+/**
+ * How long the command waits for the browser to start when swarmd serves the page. The browser gets the link through a
+ * temporary HTML file that redirects to it, and that file is removed when the command ends.
+ */
 const BROWSER_START_MS = 15_000;
 
 interface DashboardFlags {

@@ -49,10 +49,13 @@ export function packagesAt(path: string): readonly Package[] {
   throw invalid(`${path} has ${found} of Skep: name a file, or a directory with one version`);
 }
 
-/** The package of an unpacked or installed bundle. */
+/**
+ * A .tar.gz package made on demand from a bundle: a directory with Skep and its own Node.js, either unpacked from a
+ * release or installed.
+ */
 export function packageOfBundle(directory: string): Package {
   const open = (): Readable => {
-    // The programs of an installed bundle are links to files outside it.
+    // Installation moves Node.js and Skep's commands out of the bundle and leaves symlinks, so archive their targets.
     const flags = ["--create", "--dereference", "--use-compress-program=gzip -1"];
     const args = [...flags, "--directory", directory, "."];
     // A truncated archive is rejected on the host.

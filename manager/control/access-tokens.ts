@@ -55,7 +55,10 @@ function isUsable(token: AccessToken, view: Transaction["view"], nowMs: number):
   return isValid(token, view, nowMs) && idleMs(token, nowMs) < SESSION_IDLE_MS;
 }
 
-/** A token that was made in the future is refused now, but is listed so that it can be revoked before it becomes valid. */
+/**
+ * Whether the token is listed. One whose creation time is far ahead of this manager's clock (one of the clocks was
+ * wrong) is refused for now, but is listed so that it can be revoked before it becomes valid.
+ */
 function isListed(token: AccessToken, view: Transaction["view"], nowMs: number): boolean {
   return isValid(token, view, nowMs) ? isUsable(token, view, nowMs) : !hasEnded(token, view, nowMs);
 }
@@ -118,8 +121,9 @@ function addToken(
 }
 
 /**
- * The last token of each program and team, if it had the role viewer and has expired. These are never pruned, because
- * nothing else records the program's role for its next invitation.
+ * The newest token of each program (a client such as a CI job) in each team, if it had the role viewer and has expired.
+ * These are never pruned, because nothing else records a program's role: without them, inviting the program again with
+ * `swarm invite` would give it the default role, operator.
  */
 function expiredViewersOf(view: Transaction["view"], nowMs: number): readonly AccessToken[] {
   const oldestFirst = [...view.accessToken.all()]

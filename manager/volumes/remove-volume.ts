@@ -39,7 +39,10 @@ import { replicaName, usersOf } from "./replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "./team-scope.ts";
 import { mayBeNeededBy } from "./records/needs.ts";
 
-/** Whether a move, backup or restore is using the copy, or its original if it is an incoming or replaced volume. */
+/**
+ * Whether a move, backup or restore is using the copy. A temporary volume that receives new data for the volume NAME
+ * (`NAME.skep-incoming`) or keeps its earlier data (`NAME.skep-replaced-TIME`) is also busy while NAME is.
+ */
 function isBusy({ leases }: DataModules, { nodeId, volume }: ListedVolume): boolean {
   return leases.has(copyId(nodeId, volume)) || leases.has(copyId(nodeId, originalOf(volume)));
 }
@@ -163,7 +166,8 @@ async function refreshSuccessors(
         { name, node: nodeId, withSizes: false },
         signal,
       );
-      // The records already cover a node that is known to be unreachable.
+      // A node that the store already shows as not ready is no error here: `mustBeRemovable` treats its copy as
+      // unreachable.
       if (unasked[0] && store.view.node.get(nodeId)?.status?.state === NodeState.READY)
         throw unavailable(
           `the newer copy of volume ${name} cannot be checked: ${unasked[0].reason}. Try again, or add --force`,
@@ -224,7 +228,8 @@ export async function removeVolume(
   const { nodeId, volume, record } = found;
   const original = originalOf(volume);
   using _ = leaseVolume(modules, found);
-  // An incoming or replaced volume belongs to the operation on its original, so that lease is needed too.
+  // `NAME.skep-incoming` and `NAME.skep-replaced-TIME` belong to a move or restore of the volume NAME. To remove one of
+  // them, lease NAME too, so that no such operation runs meanwhile.
   using _original =
     original.name === volume.name ? undefined : leaseVolume(modules, { nodeId, volume: original });
   // An outdated copy is dispensable only if a newer one still exists. The records may be behind, so its node is asked.

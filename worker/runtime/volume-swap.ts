@@ -113,7 +113,10 @@ export async function settleSwap(name: string, modules: SwapModules): Promise<vo
   if (path !== "") await swaps.run(() => settle(path, modules), modules.signal);
 }
 
-/** Lists volumes after settling swaps that were interrupted by a kill. Those have an incoming volume. */
+/**
+ * Lists volumes, after completing or undoing swaps that a kill interrupted. Only volumes that have an incoming volume
+ * (`NAME.skep-incoming`, which receives the new data) are checked, since an interrupted move or restore leaves one behind.
+ */
 export async function listSettled(
   name: string,
   modules: SwapModules,

@@ -32,7 +32,8 @@ export function addNodeRm(parent: SwarmCommand, context: Context): void {
   command.addOptions(boolFlag("f,force", "Force remove a node from the swarm"), yesFlag());
   actionOnEach(command, "NODE", context, async (api, name, flags: RmFlags) => {
     const node = await readNode(api, name);
-    // The managers refuse any other removal, so no data is moved for it.
+    // The managers refuse to remove a manager, or a ready node without --force. In those cases, skip the prompt, which
+    // offers to move the node's data first.
     const isRemovable = !node.ManagerStatus && (flags.force || node.Status.State !== "ready");
     const agreed = isRemovable ? await announceRemoval(api, name, node, flags, context) : undefined;
     const data = await remove(api, name, flags, agreed);
@@ -85,7 +86,8 @@ async function announceRemoval(
     notes: [...(await removalNotes(api, name, isUp)), ...(await lostSetNotes(api, id, isUp))],
     needsConsent: () => true,
     isIrreversible: true,
-    // After the removal, no data can be moved, so the command that is shown does both.
+    // Data cannot be moved off a removed node, so suggest `node retire`, which moves the data and then removes the
+    // node.
     moveCommand: `use swarm node retire ${shellWord(name)} instead`,
   };
   await announce(api, announcement, consent, context);
@@ -99,7 +101,10 @@ async function removalNotes(api: Api, node: string, isUp: boolean): Promise<read
   return !isUp && copies.some(isRecoverable) ? [recover] : [];
 }
 
-/** Names the sets of which the node has the only copy. A failure to list them does not prevent the removal. */
+/**
+ * Warns of the backup sets (each is one backup of all volumes of a replica) that only this node stores. A failure to
+ * list them does not prevent the removal.
+ */
 async function lostSetNotes(api: Api, nodeId: string, isUp: boolean): Promise<readonly string[]> {
   try {
     const [{ Backups: backups }, services, nodes] = await Promise.all([

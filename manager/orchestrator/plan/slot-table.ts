@@ -49,7 +49,10 @@ export class SlotTable implements ServiceSlots {
     return this.#groups.values();
   }
 
-  /** Slots that are not steady. */
+  /**
+   * The slots that are in no group, and that a plan checks one by one. Only steady slots are grouped: those with
+   * exactly one wanted task, which is starting or running and needs no action (see `steadyOf`).
+   */
   get others(): Iterable<Slot> {
     return this.#others;
   }

@@ -146,8 +146,8 @@ export class Draft {
     const pass = state.passes + 1;
     const reader = new ByteReader(input);
     await using spool = new Spool(signal);
-    // Read this list first, while the sender is still scanning. It was saved sorted; if a draft of 0.6.0 is not, some
-    // files are merely fetched again.
+    // Read this list first, while the sender is still scanning. It was saved sorted, so it is not sorted again. Skep
+    // 0.6.0 may have saved it unsorted, which only causes some files to be fetched again.
     const held = await readListAsStored<Held>(join(this.dir, "held"), spool);
     const listing = await offeredIn(unframed(reader), spool);
     let comparison: Comparison | undefined;
@@ -179,11 +179,12 @@ export class Draft {
         : yield* this.#fetch(options, root, basis, restOf(reader), signal);
     if (isLast && failure !== "")
       throw new SwarmError("aborted", `rsync could not copy everything: ${failure}`);
-    // Keep a fetched file's stamp only if a later pass can confirm that it was unchanged, or if the source is a stored
-    // backup, which never changes.
+    // A file may change between the sender's scan and its transfer. So keep a fetched file's stamp only if a later pass
+    // will scan the file again and compare the stamps, or if the source is a stored backup, which never changes.
     const keepsStamps = !isPartial && (!isLast || plan.isOfSet);
     const { files: arrived } = await scan(root, spool);
-    // The index needs these checksums anyway. Computing them now lets the next pass use them too.
+    // The finished backup's index (`index.gz`) needs these checksums anyway. Computing them now lets the next pass
+    // compare files by them too.
     const sums =
       isLast || arrived.length < MANY_FILES ? undefined : await sumsOfSmall(root, arrived, spool);
     const result = await heldAfter(
@@ -192,12 +193,14 @@ export class Draft {
       spool,
     );
     if (pass > 1) await this.#dropOutdated(held, result.held, state, spool);
-    // Check now that the last pass will fit, so that no replica is paused in vain.
+    // The last pass may run while the replica that uses the volume is paused. Check now that it will fit on the disk,
+    // so that the replica is not paused for a backup that then fails.
     if (!isLast) await this.#modules.mustHaveRoom(restless.bytes, restless.count);
     await this.save({ ...state, passes: pass, isComplete: isLast }, result.held);
     const { changed, vanished } = result;
     const lack = isLast && isPartial ? await firstMissed(wanted, arrived) : "";
-    // If no file has a stamp, every pass reads all small files, so only large files justify another early pass.
+    // The leader uses `wantedBytes` to decide whether another pass before the last one would shorten the replica's
+    // pause. If no file has a stamp, every pass reads all small files again, so only large files count.
     const { bytes: wantedBytes } = listing.unstamped === listing.length ? large : all;
     return { wantedBytes, changed, vanished, failure: failure || lack };
   }

@@ -1,8 +1,14 @@
 /** Everything that the node configures in the kernel is recognised by the names and addresses in this file. */
 
-/** The name of the nft tables: in the host's namespace, in the fabric and in tasks, one for each IP version. */
+/**
+ * The name of the nft tables, one for each IP version, in the host's network namespace, in those of tasks, and in the
+ * fabric: the separate network namespace that holds this node's overlay networks.
+ */
 export const TABLE = "skep";
-/** The name of the host's tables that lead clients of published ports through its firewall. They do not depend on overlays. */
+/**
+ * The name of the nft tables that make the host's firewall (its input chains) filter connections to published ports,
+ * which DNAT would otherwise take past it. These tables do not depend on overlays.
+ */
 export const INPUT_TABLE = "skep-input";
 export const VXLAN_PREFIX = "ovvx";
 /** Ends the name of a VXLAN interface that sends through {@link TUNNEL}. */
@@ -37,7 +43,10 @@ export const FABRIC_END: UplinkEnd = {
 /** The subnets of the two ends. */
 export const UPLINK_SUBNET = { ip: "169.254.83.0/30", ip6: "fd73:6b65:7000::/126" } as const;
 
-/** Packets in the fabric with this mark are routed to the host, whatever their destination. No VXLAN id is that large. */
+/**
+ * Packets in the fabric with this mark are routed to the host, whatever their destination. The fabric's rules also use
+ * VXLAN ids as marks; those have 24 bits, so none can equal this one.
+ */
 export const TO_HOST_MARK = "0x1000000";
 
 /** Prefixes of the fabric's links to tasks. Links with the first prefix allow external access. */

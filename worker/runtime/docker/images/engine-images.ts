@@ -71,7 +71,10 @@ export class EngineImages {
     return engineCall(() => this.#modules.docker.info() as Promise<StorageInfo>, signal);
   }
 
-  /** All images, without platforms and layers. `configId` is missing if only the archive contains it. */
+  /**
+   * All images, without platforms and layers. `configId` is empty if it is not cached and containerd's files cannot be
+   * read, since finding it would then take a `docker save` of the image.
+   */
   async list(signal: AbortSignal): Promise<readonly NodeImage[]> {
     const all = await engineCall(() => this.#modules.docker.listImages(), signal);
     const info = await this.info(signal);
@@ -109,7 +112,10 @@ export class EngineImages {
     return archive.once("close", release);
   }
 
-  /** Adds tags. Copy tags leave `taggedAtMs` unchanged: otherwise an old build would look like the newest of its name. */
+  /**
+   * Adds tags. The tags that Skep gives to images that it copies between nodes (`NAME:skep-HEX`) leave `taggedAtMs`
+   * unchanged: otherwise an old build would look like the newest of its name.
+   */
   tag(id: string, names: readonly string[], nowMs: number, signal: AbortSignal): Promise<void> {
     const { docker, records } = this.#modules;
     return this.#tagging.run(async () => {
