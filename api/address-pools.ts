@@ -20,7 +20,7 @@ function checkPool(pool: string, subnetSize: number): void {
     throw refused(`invalid CIDR: "${pool}". Subnet size is too small for pool: ${subnetSize}`);
 }
 
-/** Each pool is compared with all others. */
+/** Limits the check for overlaps, which compares each pool with all others. */
 const POOLS_MAX = 256;
 
 /** `DefaultAddrPool` and `SubnetSize`, each valid and disjoint from the others. Throws 500. */

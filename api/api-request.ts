@@ -76,7 +76,10 @@ export class ApiRequest {
   readonly #signal: AbortSignal;
   #call: Call | undefined;
 
-  /** `signal` aborts when the client disconnects, the time limit expires or the server closes. Throws 400 for a body with hidden values. */
+  /**
+   * `signal` aborts when the client disconnects, the time limit expires or the server closes. Throws 400 for a body
+   * that contains the placeholder of a redacted value.
+   */
   constructor(
     received: Received,
     modules: ApiModules,
@@ -100,7 +103,10 @@ export class ApiRequest {
     this.authorized = received.authorized;
   }
 
-  /** The request that would make one of this request's writes by itself, for the checks of its route. It has no query or body unless `fields` do. */
+  /**
+   * A request for just one of this request's writes, so that the checks of that write's own route can run on it. It has
+   * no query or body unless `fields` do.
+   */
   part(id: string, fields: Partial<Received> = {}, modules = this.modules): ApiRequest {
     const { version, headers, verb, person, authorized } = this;
     const own = { params: { id }, query: new URLSearchParams(), body: new JsonObject({}) };
@@ -120,7 +126,10 @@ export class ApiRequest {
     return this.#call;
   }
 
-  /** The person's name in the record of changes and the audit log. Users of the socket name themselves, which it shows. */
+  /**
+   * The person's name in the record of changes and the audit log. Users of the node's socket state their own name,
+   * which is recorded in a form that marks it as unverified.
+   */
   get client(): string {
     const said = this.headers[CLIENT_HEADER.toLowerCase()];
     return this.person.isLocal && typeof said === "string" ? localUserName(said) : this.person.name;

@@ -72,7 +72,10 @@ async function applySpec(request: ApiRequest, wanted: InitRequest): Promise<void
   await request.control().updateCluster(update, request.call);
 }
 
-/** The node updates its own status at this time, which changes its version. */
+/**
+ * The node updates its own status just after the recovery. That changes its version, so an update may have to be
+ * retried.
+ */
 const NODE_UPDATE_ATTEMPTS = 5;
 
 async function applyAvailability(

@@ -1,6 +1,6 @@
 import type { Cancel, Clock } from "../lib/clock.ts";
 
-/** The JSON of a value of type `T`, which is made only when it is sent. */
+/** The JSON of a value of type `T`. The text is generated only when it is sent. */
 export class JsonText<T = unknown> {
   /** Lets the compiler compare `T` with the type of the route. */
   declare readonly value?: T;
@@ -15,7 +15,10 @@ export class JsonText<T = unknown> {
   }
 }
 
-/** All texts are dropped when they reach this length together, or this long after the first, so an idle manager has none. */
+/**
+ * The whole cache is dropped when its texts reach `CHARS_MAX` together, or `KEPT_MS` after the first was added, so an
+ * idle manager keeps none.
+ */
 const CHARS_MAX = 16 << 20;
 const KEPT_MS = 30_000;
 
@@ -31,7 +34,7 @@ export class JsonTexts {
   }
 
   /**
-   * The JSON of `object` for a list. It has all values: `respond.ts` hides them from those who may not see them.
+   * The JSON of `object` for a list. It is not redacted: `respond.ts` does that for callers who may not see all values.
    * @param variant identifies everything besides `object` that `translate` reads
    */
   of<T>(object: object, variant: string, translate: () => T): JsonText<T> {

@@ -17,7 +17,11 @@ export interface TlsOptions {
   readonly key: string;
   /** Accept clients without a certificate; they are authenticated later. @default false */
   readonly isCertificateOptional?: boolean;
-  /** The port is managed in the swarm: anybody may connect, and a certificate of `ca` gives no role. @default false */
+  /**
+   * Whether this is the access port (`swarm access open`): anybody may connect, and a certificate of `ca` gives no
+   * role.
+   * @default false
+   */
   readonly isManaged?: boolean;
 }
 

@@ -7,7 +7,10 @@ import { badRequest, RequestError } from "./request-error.ts";
 
 /** Maximum body size. The largest config is 1,000 KiB, which grows by a third in base64. */
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
-/** A parsed project comes on top of that. It may have 32 MiB of files, and a thread reads it. */
+/**
+ * A body may be this much larger for its field `Project`: a Compose project that the client has parsed. That may have
+ * 32 MiB of files, and a worker thread reads it.
+ */
 const PROJECT_BYTES_MAX = 60 * 1024 * 1024;
 const PROJECT_FIELD = '"Project":"';
 /** Timeout for receiving a body. */

@@ -21,7 +21,9 @@ export interface ResponderOptions {
 export class Responder {
   readonly #response: ServerResponse;
   readonly #options: ResponderOptions;
-  /** Whether replies are sent without what may be a password. It is cleared for callers who may see that. */
+  /**
+   * Whether everything that may be a password is redacted in replies. Set to false for callers who may see such values.
+   */
   hidesValues = true;
 
   constructor(response: ServerResponse, options: ResponderOptions) {

@@ -58,7 +58,7 @@ function fields(json: JsonObject, { properties = {} }: Schema): Record<string, u
   );
 }
 
-/** Unlike Docker, it does not take an unknown word for true: `force=off` would delete data. */
+/** Parses a boolean. Unlike Docker, this does not take an unknown word for true: `force=off` would delete data. */
 function flag(name: string, text: string): boolean {
   if (/^(?:1|t|true|y|yes|on)$/i.test(text.trim())) return true;
   if (/^(?:0|f|false|n|no|none|off|)$/i.test(text.trim())) return false;

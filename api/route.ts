@@ -44,8 +44,9 @@ export function empty(): Reply<void> {
 }
 
 /**
- * Reads and the slices of their lists take turns, so that hundreds of them never add up to one long delay. The queue is not that
- * of the clock, where controllers and examinations would wait behind all of them for each of their own slices.
+ * Resolves at the caller's turn. Reads, and the slices of their lists, take turns in the event loop, so that hundreds
+ * of them never add up to one long delay. The queue is separate from that of `Clock.turn`: otherwise controllers and
+ * health checks would wait behind all those reads for each of their own slices.
  */
 export const readTurn: () => Promise<void> = turnQueue();
 

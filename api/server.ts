@@ -95,7 +95,7 @@ function closed(server: Server): Promise<void> {
   });
 }
 
-/** The same for a TLS socket and the TCP socket under it. */
+/** Identifies a connection. The result is the same for a TLS socket and for the TCP socket under it. */
 const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
 
 type Headers = Readonly<Record<string, string>>;
@@ -105,7 +105,10 @@ interface Running {
   readonly responder: Responder;
   /** Aborts as soon as the server closes. */
   streams: boolean;
-  /** The client whose connection outlasts its port, for the response. */
+  /**
+   * Set if this request may close the port that it came through: its connection stays open so that it gets the
+   * response.
+   */
   keptPeer?: string;
 }
 
@@ -355,7 +358,8 @@ export class ApiServer {
     if (!isLocalPath(path)) throw pageNotFound();
     if (!passthrough) throw noEngine(path, NO_ENGINE);
     this.#modules.execs?.refuseCut(request.url ?? "");
-    // Clients ask for a digest before they create or update a service, and go on without one.
+    // Fail at once if the engine does not answer. Clients ask for a digest before they create or update a service, and
+    // go on without one.
     if (
       path.startsWith("/distribution/") &&
       (await passthrough.glance("/_ping", signal)) === "silent"
@@ -411,7 +415,8 @@ export class ApiServer {
     } catch (error) {
       const isRefusal =
         abort.signal.aborted || error instanceof RequestError || error instanceof SwarmError;
-      // No success ends such a fault, because it may be that of a request for something else.
+      // Record the error as a fault of this route. A later success does not clear the fault, because that request may
+      // be for another object.
       if (!isRefusal)
         this.#modules.faults?.caught({ loop: route.key, everyMs: REQUESTS_APART_MS }, error);
       throw error;

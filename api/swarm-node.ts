@@ -231,7 +231,7 @@ export interface SwarmNode {
   recover(best: string, signal: AbortSignal): Promise<void>;
   /** Which of `rsync` and GNU `tar` this machine lacks. */
   missingDataTools(): Promise<readonly string[]>;
-  /** Paths of the states that repairs have replaced, the latest last. */
+  /** Paths of this manager's earlier Raft states that a repair or recovery has set aside, the latest last. */
   replacedStates(): readonly string[];
   /** Makes this node the first manager of a new cluster; resolves with its node id once it leads. */
   init(request: InitRequest, signal: AbortSignal): Promise<string>;
@@ -275,7 +275,7 @@ export interface SwarmNode {
   examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport>;
   /** What is wrong with this node; undefined unless its worker runs. */
   conditions(): readonly NodeCondition[] | undefined;
-  /** The overlays that this node uses, as its network maps describe them; on workers too. */
+  /** The overlays that this node uses, as the managers have described them to it; on workers too. */
   overlays(): readonly OverlayNetwork[];
   /**
    * Attaches a container that is not a task to a network of the cluster, on workers too. Resolves when the node is

@@ -25,7 +25,10 @@ type Ability =
 
 interface Change {
   readonly brings?: readonly Ability[];
-  /** New fields of requests. For a field of ports, `readSpec` of services would have to pass the stored ports too. */
+  /**
+   * New fields of requests. Before a field of ports is added here, `readSpec` in routes/services.ts must pass the
+   * stored ports to `knownBody` too.
+   */
   readonly accepts?: Partial<Readonly<Record<Body, readonly FieldPath[]>>>;
   /** Fields that replies no longer have. An older engine still sends them. */
   readonly drops?: Partial<Readonly<Record<Part, readonly FieldPath[]>>>;
@@ -161,7 +164,7 @@ function unknownFields(
   );
 }
 
-/** Fields that can take rights away. A request that sets one means it, whatever its version. */
+/** Fields that can restrict a container. If a request sets one, it applies even if the request's version lacks it. */
 const RESTRICTING: ReadonlySet<FieldPath> = new Set([
   `${CONTAINER}.Sysctls`,
   `${CONTAINER}.CapabilityDrop`,

@@ -1,6 +1,6 @@
 import { tooBusy } from "./request-error.ts";
 
-/** Far more than clients send side by side, because Docker's do not repeat a refused request. */
+/** Far more than clients send at once, because Docker's clients do not repeat a refused request. */
 const READS_MAX = 1_000;
 
 /** Counts the reads that have no reply yet. Each person has a limit, so that one who sends too many locks out nobody else. */

@@ -4,9 +4,9 @@ import { ReadConsistency, type ControlApi } from "../../proto/generated.ts";
 import { matchesLabels } from "../filters.ts";
 
 /**
- * The services that authorize an open request, because they belong to the caller's team or have the caller's label.
- * Tasks and volumes change their owner with their services. Access checks add the services, and the request ends when
- * one changes its owner.
+ * The services that authorize an open request, because they belong to the caller's team or have the label to which the
+ * caller is restricted. Tasks and volumes belong to whoever owns their service. Access checks add the services, and the
+ * request ends when one of them gets another owner.
  */
 export class AuthorizedServices {
   /** The label that each service must keep, by its id. */

@@ -67,7 +67,10 @@ function loginKeyOf(
   };
 }
 
-/** The traits of routes that accept more tokens than others. */
+/**
+ * The kinds of routes that accept more tokens than others: a login takes an invitation, and a logout takes the token of
+ * somebody who has no role.
+ */
 type Step = "login" | "logout";
 
 /** Without an access file, a certificate of the listener's CA is an admin's. */
@@ -106,7 +109,10 @@ export class Authorizer {
     return this.#person((asked) => this.#holderOf({ token }, asked), team);
   }
 
-  /** Like {@link personOf}, for a session of the dashboard. With `login`, this node decides about the role. */
+  /**
+   * Like {@link personOf}, for a session of the dashboard. `login` is set if the session was opened with credentials
+   * that only this node knows; the role then comes from those, not from the store.
+   */
   personInSession(digest: string, login: NodeLogin | undefined): Promise<Person> {
     if (!login) return this.#person((team) => this.#stored(digest, team), "");
     return this.#person(async (team) => {
@@ -126,7 +132,10 @@ export class Authorizer {
     return login.isUnlisted ? unlisted(login.certificate) : undefined;
   }
 
-  /** Marks a connection to the port that is managed in the swarm. No certificate counts there because of its issuer. */
+  /**
+   * Marks a connection to the access port: the TLS port that every manager opens after `swarm access open`. A client
+   * certificate gives no role there, whichever CA has signed it.
+   */
   manage(connection: Duplex): void {
     this.#managed.add(connection);
   }
@@ -190,7 +199,9 @@ export class Authorizer {
     return this.#fixed(unlisted(certificate));
   }
 
-  /** Somebody whose role is not in the store. */
+  /**
+   * Identifies somebody whose role comes from this node (its socket, its CA or its access file), not from the store.
+   */
   #fixed(person: Person): Identify {
     const grants = person.label === "" ? [{ role: person.role, team: "" }] : [];
     return async (team) =>
@@ -248,7 +259,7 @@ export class Authorizer {
     return control;
   }
 
-  /** These reads have their own time limits. */
+  /** The call needs no deadline, because the reads that use it have their own time limits. */
   #call(): Call {
     return { caller: localCaller(this.#modules), signal: new AbortController().signal };
   }

@@ -25,7 +25,10 @@ function onNetworks({ spec }: Service, networks: readonly Network[]): readonly s
   });
 }
 
-/** Only a node knows whether a number has an account, and it checks only confined processes. */
+/**
+ * Reports a numeric user that may be an account on a node. Only the node can tell, and it checks that only for confined
+ * processes: those that an operator has specified.
+ */
 function uncheckedUser(service: Service, cluster: Cluster | undefined): readonly string[] {
   const task = service.spec?.task;
   if (task?.runtime !== "process" || confinementOf(service, cluster)) return [];
@@ -36,7 +39,10 @@ function uncheckedUser(service: Service, cluster: Cluster | undefined): readonly
     : [];
 }
 
-/** The exceptions among the services that the caller may see: those of teams, or those of `stack`. */
+/**
+ * The exceptions (services with settings that need an admin) that the caller may see: among the services of teams, or
+ * among those of `stack`.
+ */
 export async function listExceptions(
   request: ApiRequest,
   stack = "",

@@ -1,6 +1,7 @@
 /**
- * Replaces what may be a password in the API's JSON. Compose interpolates `.env` everywhere, so that is more than
- * variables. The rules go by the names of fields, which are the same in services, tasks, containers and images.
+ * Redacts what may be a password in the API's JSON. Compose interpolates `.env` into any field, so this covers more
+ * than environment variables. The rules go by the names of fields, which are the same in services, tasks, containers
+ * and images.
  */
 import { PRE_START_LABEL, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts";
 import { PROCESS_IMAGE } from "../../contract/api/image.ts";
@@ -12,7 +13,10 @@ type Rule = (value: unknown, object: Tree, place: string) => unknown;
 type Rules = ReadonlyMap<string, Rule>;
 type TextRule = (text: string) => string;
 
-/** The data of a config. The placeholder's length is a multiple of 3, so this also begins any data that begins with it. */
+/**
+ * The placeholder in base64, for the data of a config. Its length is a multiple of 3, so any data that begins with the
+ * placeholder also begins with this text once it is encoded.
+ */
 export const HIDDEN_BASE64: string = btoa(HIDDEN);
 
 function walk(value: unknown, rules: Rules, place: string = ""): unknown {
@@ -68,7 +72,8 @@ const OWN_TEXTS: ReadonlySet<string> = new Set(
 );
 
 const error: Rule = (value, object, place) => {
-  // Only the managers have written the status of a task that has no node yet. A sidecar's state has a `Kind`.
+  // The error of a task that has no node yet needs no redaction, because only the managers have written its status. An
+  // object with a `Kind` is the state of a sidecar, not of a task.
   const isUnassigned = /^(?:new|pending)$/.test(String(object["State"])) && !object["Kind"];
   const isOwn = OWN_TEXTS.has(place) || (isUnassigned && "Err" in object);
   return isOwn ? value : texts(ownWords)(value);
@@ -92,12 +97,15 @@ function command(value: unknown): unknown {
   return value.length > 1 && first !== HIDDEN ? [first, HIDDEN] : [first];
 }
 
-/** The first word may be an argument too, of the image's entrypoint. */
+/** Hides the first word too, because it may be an argument of the image's entrypoint rather than a program. */
 function args(value: unknown): unknown {
   return Array.isArray(value) && value.length > 0 ? [HIDDEN] : whole(value);
 }
 
-/** A label that holds JSON, such as a list of sidecars. On a container, nobody has checked its syntax. */
+/**
+ * Redacts a label that holds JSON, such as a list of sidecars. On a container, nobody has checked the label's syntax,
+ * so any other text is hidden whole.
+ */
 function nested(text: string): string {
   try {
     const list: unknown = JSON.parse(text);
@@ -146,7 +154,7 @@ function label(key: string, text: string): string {
 const PLAIN_OPTION = /^(?:type|encrypted|mode|max-size|max-file|com\.docker\.network\..*)$/;
 const options = entries((key, text) => (PLAIN_OPTION.test(key) ? text : HIDDEN));
 
-/** An engine mixes these with the labels of the event's container or image. */
+/** The attributes of an event that are safe to show. An engine mixes them with the labels of the container or image. */
 const PLAIN_ATTRIBUTE = /^(?:name|image|exitCode|signal|execID|execDuration)$/;
 
 const actor: Rule = (value, { Type: type, scope }) => {

@@ -1,4 +1,7 @@
-/** A port in ingress mode takes the clients of any program that listens on it, on every node. One in host mode fails instead. */
+/**
+ * Checks new published ports against the programs on the nodes. A port in ingress mode takes over the clients of any
+ * program that listens on it, on every node. In host mode, publishing such a port fails instead.
+ */
 import { groupBy } from "../../lib/group-by.ts";
 import { isSameData } from "../../lib/same-data.ts";
 import { make } from "../../proto/codec.ts";
@@ -13,7 +16,10 @@ import type { ApiRequest } from "../api-request.ts";
 import { forbidden } from "../request-error.ts";
 import { openedPorts } from "./opened-ports.ts";
 
-/** Reserved in both modes, because a node that joins later or reports no ports needs it too. */
+/**
+ * SSH's port counts as used in ingress and host mode, whatever the nodes report: a node that joins later or reports no
+ * ports needs it too.
+ */
 const SSH_PORT = "22/tcp";
 const WARNINGS_MAX = 10;
 

@@ -30,7 +30,7 @@ const REMOTE_RANGES: readonly string[] = [
   "reserved",
 ];
 
-/** Whether the address is on the network, and is not written as one of a node. */
+/** Whether a log destination is a network address that is neither local nor the address or host name of a node. */
 function isRemote(address: string, nodeNames: readonly string[]): boolean {
   // With the scheme http, the parser also normalises forms such as 127.1 and 0x7f000001.
   const url = `http://${address.replace(NETWORK_SCHEME, "")}`;

@@ -17,7 +17,7 @@ let openid: typeof Openid;
 const REQUEST_SECONDS = 10;
 const RESPONSE_BYTES_MAX = 1 << 20;
 
-/** For the errors that another login does not end. */
+/** Advice for the errors that persist if the user merely logs in again. */
 const ADVICE: ReadonlyMap<string, string> = new Map([
   ["invalid_scope", "An admin has to name the allowed scopes: swarm access oidc set --scope"],
   ["no name", "An admin has to choose another claim: swarm access oidc set --name-claim"],
@@ -30,7 +30,10 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
 /** Somebody whom the provider has authenticated. */
 export interface ProviderUser {
   readonly user: string;
-  /** A subject with a readable name, or empty. The user may have chosen that name, so it never stands alone. */
+  /**
+   * For a user who is identified by the `sub` claim: `user` followed by a readable name; otherwise empty. The user may
+   * have chosen that name, so it is never shown alone.
+   */
   readonly displayName: string;
   readonly groups: readonly string[];
   /** The provider has left the groups out, as Entra ID does with more than 200. */
@@ -43,7 +46,7 @@ type Claims = Readonly<Record<string, unknown>>;
 function fetchTrusting(ca: string | undefined): Openid.CustomFetch {
   return async (url, { method, headers, body, signal }) => {
     const request = https.request(url, { method, headers, signal, ca, agent: false });
-    // After the response has begun, it reports errors too.
+    // The request can also emit errors after the response has begun, when `once` is not listening.
     request.on("error", () => {});
     request.end(body instanceof URLSearchParams ? body.toString() : body);
     const [response] = (await once(request, "response")) as [IncomingMessage];
@@ -77,14 +80,19 @@ function derived(use: "state" | "nonce", verifier: string): string {
   return createHash("sha256").update(`${use} ${verifier}`).digest("base64url");
 }
 
-/** An address counts only if the same source calls it verified. It has no colon, so it cannot pose as a subject. */
+/**
+ * The email address, if the same claims mark it as verified. It must have no colon, so that it cannot be mistaken for a
+ * user name of the form `sub:ID`.
+ */
 function emailIn({ email, email_verified: isVerified }: Claims): string | undefined {
   return isVerified === true && typeof email === "string" && /^[^:]+@[^:]+$/.test(email)
     ? email
     : undefined;
 }
 
-/** The first of the claims `keys` that can be a name. It has no colon, so it cannot pose as a subject. */
+/**
+ * The first of the claims `keys` that can be a name. It must have no colon, so that it cannot be mistaken for `sub:ID`.
+ */
 function nameIn(claims: Claims, ...keys: string[]): string | undefined {
   const texts = keys.map((key) => claims[key]).filter((value) => typeof value === "string");
   return texts.find((text) => /^[^:\p{C}]{1,200}$/u.test(text));
@@ -146,7 +154,8 @@ export class OidcClient {
 
   /** Tests the settings, and returns what it could not test. Throws 400 if the client is refused, and 503 without an answer. */
   static async test(spec: IdentityProviderSpec, secret: string): Promise<readonly string[]> {
-    // One answer is not enough: Entra ID checks the code first, and Gitea has one error for a wrong code and a wrong secret.
+    // Redeem an invalid code with the real secret and with a wrong one, and compare the errors. One error alone does
+    // not tell: Entra ID checks the code first, and Gitea has the same error for a wrong code and a wrong secret.
     const answer = await (await this.discover(spec, secret)).#redeemInvalidCode();
     const toWrong = await (await this.discover(spec, "wrong-on-purpose")).#redeemInvalidCode();
     const checksClient = /^(\w+_client|HTTP status 401)/.test(toWrong);

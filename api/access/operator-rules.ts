@@ -16,13 +16,15 @@ import { logPrivileges } from "./log-rules.ts";
 
 /** What the rules need to know of the swarm. */
 export interface RuleContext {
-  /** The accounts of nodes that an admin has granted. */
+  /** The Unix accounts on nodes under which an admin has allowed processes to run. */
   readonly accounts: readonly string[];
   /** The addresses and host names of the nodes. */
   readonly nodeNames: readonly string[];
 }
 
-/** Describes what is beyond an operator in a field's value. It judges the whole value, including nested messages. */
+/**
+ * Describes the settings in a field's value that need an admin. It judges the whole value, including nested messages.
+ */
 type Rule<V, M> = (value: V, message: M, context: RuleContext) => readonly string[];
 
 type Fields<M> = M extends unknown ? keyof M : never;
@@ -71,7 +73,8 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
       "dependsOn networksBesideTask release clientPolicy autoscale replaceAfter volumeBackup " +
       "priority preemptible minAvailable needsNoBackup stopped stopTimeoutNs https fixedAddresses",
   },
-  // The leader checks the names against what the team has been granted, and scope.ts whose secrets they are.
+  // The leader checks the sites' domain names against those granted to the team, and scope.ts checks who owns the
+  // secrets for passwords and certificates.
   Https: {
     any:
       "password passwordId certificateId hasWildcards allow compresses logs " +
@@ -126,7 +129,7 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
   },
   Hook: { any: "command env user dir", privileged: never("a privileged hook") },
   RunAsk: { any: "service exec replacesEntrypoint volumesOfSlot" },
-  // The leader adds the confinement.
+  // Only the leader may set a command's confinement, which lists the accounts of the node that it may run as.
   ExecAsk: { any: "command env user dir stdin terminal", confinement: never("a confinement") },
   Privileges: {
     any: "credentialSpec noNewPrivileges",
@@ -179,7 +182,8 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
     configFrom: never("--config-from"),
   },
 
-  // Whose objects these name is checked by scope.ts, host-ports.ts, reach.ts and manager/control/data-access.ts.
+  // These messages can name other objects. Who owns those is checked by scope.ts, host-ports.ts, reach.ts and
+  // manager/control/data-access.ts.
   Annotations: { any: "name labels" },
   NetworkAttachmentConfig: { any: "target aliases addresses driverOpts nodeNetwork forSites" },
   SecretReference: { any: "secretId secretName file" },

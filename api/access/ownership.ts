@@ -1,4 +1,7 @@
-/** Decides which team owns an object that is written, and whether it is shared. This applies to admins too. */
+/**
+ * Decides which team owns an object that is written, and whether it is shared (every team may use it). This applies to
+ * the writes of admins too.
+ */
 import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { labelOf, ownerOf, withLabel, type Annotated } from "../../model/owner.ts";
 import { joinedStack, stackRefusal, type StackKind } from "../../model/stack-owner.ts";
@@ -74,7 +77,8 @@ export async function withOwner<S extends Annotated>(
   const ofStack = stack && (await joinStack(request, stack));
   const usual = stored ? ownerOf(stored) : (request.person.team ?? ofStack);
   const owner = decide(request, spec, TEAM_LABEL, usual);
-  // Only an admin's choice is looked up, so that an update never fails because of the owner that the object has.
+  // Check that the team exists only if an admin has chosen it, so that an update never fails because of the object's
+  // existing owner.
   if (owner !== usual) await checkTeam(request, owner);
   const wasShared = labelOf(stored, SHARED_LABEL);
   const shared = decide(request, spec, SHARED_LABEL, wasShared);

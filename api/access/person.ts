@@ -20,9 +20,9 @@ export interface Person {
   readonly role: Role;
   /** `key` or `key=value`: restricts the person to objects with this label; empty = all objects. */
   readonly label: string;
-  /** The team that they act for. `label` is then that of its objects. */
+  /** The team that they act for. `label` is then the label that marks the team's objects. */
   readonly team?: string;
-  /** All their roles, if they are managed in the swarm or have named a team. */
+  /** All their roles. Set if those come from the store, or if the request names a team. */
   readonly grants?: readonly RoleGrant[];
   /** They are in several teams and have named none, so they may only read what has no owner. */
   readonly mustChooseTeam?: boolean;
@@ -58,8 +58,8 @@ export function seesWholeSwarm({ label, team, mustChooseTeam }: Person): boolean
 }
 
 /**
- * Whether `person` has logged in through the identity provider. It does not tell the swarm when it removes somebody, so
- * such a person gets no token that outlasts their session.
+ * Whether `person` has logged in through the identity provider. The provider does not tell the swarm when it removes
+ * somebody, so such a person gets no token that outlasts their session.
  */
 export function isFromProvider({ accessToken }: Person): boolean {
   return Boolean(accessToken?.spec?.providerId);

@@ -154,7 +154,7 @@ export async function withFreeNames(
           "remove it, or ask an admin",
       );
     const reserved = isOwn || added.length === 0 ? [] : await nodeNames(request);
-    // The services of another stack may not all exist yet.
+    // Reserve the whole prefix `STACK_` of another owner's stack, because its services may not all exist yet.
     const isOfOtherStack = (name: string): boolean =>
       !isOwn && name !== nameOf(spec) && stacks.some((other) => name.startsWith(`${other}_`));
     const isTaken = (name: string): boolean =>

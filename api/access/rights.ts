@@ -3,7 +3,7 @@ import { ADMIN, type About, type Right } from "../../contract/routes/route.ts";
 import { matcherOf, OWN_ROUTES, type OwnRouteKey } from "../../contract/routes/table.ts";
 import { hasRole, isFromProvider, type Person } from "./person.ts";
 
-/** Whether such requests concern more than the label of `person` can restrict. */
+/** Whether a route that concerns `about` reaches objects beyond the label or team to which `person` is restricted. */
 export function exceedsLabel({ label, team }: Person, about: About): boolean {
   return label !== "" && (about === "everything" || (about === "team" && team === undefined));
 }

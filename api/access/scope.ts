@@ -144,7 +144,10 @@ class ScopeCheck {
     await this.#checkSpec(service);
   }
 
-  /** Members may read more than they own. A prefix of a foreign id finds nothing, because it may be meant as a name. */
+  /**
+   * Checks the object that the request's path names. A team's members may also read some objects that they do not own,
+   * such as shared ones. A prefix of another owner's id is "not found", because it may be meant as a name.
+   */
   async #checkInPath(kind: string, object: Owned): Promise<void> {
     const ref = param(this.#request, "id");
     const { id, spec } = this.#pin(object);
@@ -208,7 +211,7 @@ class ScopeCheck {
     this.#ownLabels(spec?.annotations?.labels ?? {}, what);
   }
 
-  /** The current labels of the task's service decide. */
+  /** Checks access to a task by the current labels of its service. */
   async #checkTask(ref: string): Promise<Task> {
     const task = await findTask(this.#request, ref);
     this.#subject = task;
@@ -293,7 +296,7 @@ class ScopeCheck {
     if (!this.#person.team) this.#own(spec, "the object in your request");
     else if (body.has("Imported")) throw this.#refuse("may not import a service");
     if (this.#person.label !== "") await this.#checkReferences(spec, service?.spec ?? null);
-    // Names are granted to teams. Without one, the service would count as an admin's.
+    // Domain names for HTTPS are granted to teams. A service without a team would be treated as an admin's.
     const isNewSite = sitesOf(spec).some((site) => !hasSite(service?.spec ?? null, site));
     if (this.#person.label !== "" && !this.#person.team && isNewSite)
       throw this.#refuse("may not claim a name for HTTPS outside a team");
@@ -311,7 +314,9 @@ class ScopeCheck {
     await this.#checkTasks(service, previousSpec);
   }
 
-  /** Since `earlier` was current, another team may have taken its stack or its aliases. */
+  /**
+   * Checks a rollback to the spec `earlier`. Since that was current, another team may have taken its stack or aliases.
+   */
   async #checkReturn({ spec }: Service, earlier: ServiceSpec): Promise<void> {
     await withOwner(this.#request, withLabel(earlier, TEAM_LABEL, ownerOf(spec)), spec);
     const [clash] = (await withFreeNames(this.#request, earlier, spec)).warnings;
@@ -327,7 +332,8 @@ class ScopeCheck {
     };
     for (const { secretId, secretName } of allOf(spec.task, "secrets"))
       check(await findSecret(this.#request, secretId), `the secret ${secretName}`);
-    // What an admin has given to its sites stays out of `kept`, or the tasks could mount and read it.
+    // The service may keep the secrets that an admin has set for its HTTPS sites (password, certificate). They stay out
+    // of `kept`, or the tasks could mount and read them.
     const given = team ? siteSecretNames(stored) : [];
     for (const name of siteSecretNames(spec).filter((one) => !given.includes(one))) {
       const secret = await findSecret(this.#request, name).catch((error: unknown) => {

@@ -40,7 +40,10 @@ const GROUPS_NAMED = 10;
 
 const RECENT = { consistency: ReadConsistency.RECENT } as const;
 
-/** A cookie is `SECRET.LOGIN`. The digest covers both parts, so the browser cannot change the {@link NodeLogin} in it. */
+/**
+ * A cookie is `SECRET.LOGIN`, where LOGIN is an encoded {@link NodeLogin} or empty. The digest covers both parts, so
+ * the browser cannot change LOGIN.
+ */
 function digestOfSession({ key, cookie }: SessionSecrets): string {
   return digestOf("session", Buffer.from(`${key} ${cookie}`));
 }
@@ -124,10 +127,14 @@ export class Sessions {
     if (token) await this.#ask((control, call) => control.touchSession({ id: token.id }, call));
   }
 
-  /** An invitation for `swarm login`. That login ends with the token that opened the session, or else at its logout or expiry. */
+  /**
+   * An invitation for `swarm login`. The resulting login ends with the token that opened the session. If no token did,
+   * it ends when the session is logged out or expires.
+   */
   async inviteCli(secrets: SessionSecrets): Promise<string> {
     const { accessToken: session, nodeLogin, name } = await this.personOf(secrets);
-    // The store may have roles for somebody else with this name.
+    // Refuse a user whom only this node knows: the invitation would get the roles of whoever has that name in the
+    // store.
     if (nodeLogin || !session?.spec)
       throw badRequest(
         `${name} is not managed in the swarm: give swarm the socket, certificate or token of this session`,
@@ -181,7 +188,10 @@ export class Sessions {
     return secrets;
   }
 
-  /** A token that `swarm login` takes too. Undefined unless `text` is a valid invitation of somebody with a role. */
+  /**
+   * Exchanges an invitation for a token, which `swarm login` accepts too. Undefined unless `text` is a valid invitation
+   * of somebody with a role.
+   */
   async #redeem(text: string): Promise<string | undefined> {
     if (!text.startsWith(TOKEN_PREFIX)) return undefined;
     const { token, grants } = await this.#ask((control, call) =>

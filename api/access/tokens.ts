@@ -17,7 +17,10 @@ import type { Random } from "../../lib/random.ts";
 export const TOKEN_PREFIX = "skep_";
 const SECRET_BYTES = 32;
 
-/** What the store has of a credential. The kind keeps a public key from being presented as a token. */
+/**
+ * The digest under which the store knows a credential. The prefix `kind` keeps a public key, which is no secret, from
+ * being presented as a token.
+ */
 export function digestOf(
   kind: "token" | "key" | "session",
   credential: string | Uint8Array,

@@ -1,4 +1,4 @@
-/** What the API needs of the records of volumes. The leader checks mounts and operations itself. */
+/** Access checks that use the store's records of the nodes' volumes. The leader checks mounts and operations itself. */
 import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import type { Volume } from "../../contract/api/volume-types.ts";
 import { parseBackupId } from "../../contract/backup-id.ts";
@@ -12,7 +12,10 @@ import { guardOf, resolvesTo } from "../../model/data/volume-access.ts";
 import { allOf } from "../../model/workload.ts";
 import { isLocalMount } from "../../model/data/task-storage.ts";
 
-/** The task's volumes that bind a directory or device on some node, as host privileges. A guarded mount never gets one. */
+/**
+ * Describes the task's volumes that bind a directory or device on some node, which counts as a host privilege. Mounts
+ * with a guard (the restrictions on a mount that no admin has added) are skipped: they never get such a volume.
+ */
 export async function boundVolumes(request: ApiRequest, task: Task): Promise<readonly string[]> {
   const mounts = allOf(task.spec, "mounts").filter(
     (mount) => isLocalMount(mount) && !guardOf(task, mount),

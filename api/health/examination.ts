@@ -2,11 +2,14 @@ import type { Health } from "../../contract/api/skep-types.ts";
 import type { Facts } from "../../manager/health/facts.ts";
 import type { Person } from "../access/person.ts";
 
-/** What the callers of one examination share. */
+/** The result of one run of the health checks, which concurrent callers share. */
 export interface Examination {
   readonly facts: Facts;
   readonly health: Health;
-  /** `health` as JSON. If `isGrouped`, a finding that only follows from another is a part of that. */
+  /**
+   * `health` as JSON. If `isGrouped`, a finding that is only a consequence of another is folded into that other
+   * finding.
+   */
   json(isGrouped: boolean): Uint8Array;
 }
 

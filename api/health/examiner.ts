@@ -27,7 +27,8 @@ export class Examiner implements Examinations {
 
   examine(person: Person, signal: AbortSignal, isFresh = false): Promise<Examination> {
     if (isFresh) this.#reader?.expireProbes();
-    // The reads get nothing else of the person, so two callers with the same key cannot differ in what they may see.
+    // The reads get only these fields of the person, which are also the key for sharing. So callers who share an
+    // examination cannot differ in what they may see.
     const { role, label, team, mustChooseTeam } = person;
     const scope: Person = {
       name: "health",

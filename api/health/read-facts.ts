@@ -1,4 +1,7 @@
-/** Reads the facts for the checks with the functions that the routes use, so a caller's role and team limit both alike. */
+/**
+ * Reads the input of the health checks with the functions that the routes use, so that a caller's role and team limit
+ * the checks just as they limit the routes.
+ */
 import { X509Certificate } from "node:crypto";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Host, Manager } from "../../contract/api/skep-types.ts";
@@ -44,7 +47,10 @@ import { nodeJson } from "../translate/node.ts";
 import { stackSummaryJson } from "../translate/stack-record.ts";
 import { taskJson } from "../translate/task.ts";
 
-/** All reads together may take this much longer than the managers have to answer. A caller can wait for two examinations. */
+/**
+ * All reads together may take this much longer than the managers have to answer. A caller may have to wait for two
+ * examinations: the one that is under way, and then its own.
+ */
 const READ_LIMIT_MS = 5_000;
 
 /** How long the probes of the disk and of the managers are reused. */
@@ -53,7 +59,7 @@ const PROBES_KEPT_MS = 15_000;
 /** The number of objects that are translated between two turns of the event loop. */
 const SLICE_OBJECTS = 50;
 
-/** The placements of at most this many nodes with conditions are read. */
+/** Maximum number of nodes with conditions (reported problems) whose tasks are listed. */
 const AILING_NODES_MAX = 50;
 
 /** Makes a request of the caller that ends with `signal`. */
@@ -149,7 +155,7 @@ async function readNodesOnEncrypted(
   return [...new Set(attached.map(({ nodeId }) => nodeId))];
 }
 
-/** The one read that needs the leader. It answers from the records, and asks no node. */
+/** The only read that needs the leader. The leader answers from its records of volumes, and asks no node. */
 async function readVolumes(
   request: ApiRequest,
   failures: Record<string, string>,
@@ -187,8 +193,8 @@ class Reads {
       await modules.clock.turn();
       call.signal.throwIfAborted();
       const facts = await abortable(read(this.request), call.signal);
-      // Findings repeat errors. The specs stay whole, or a viewer would be told that all is well with a database that
-      // only its command identifies.
+      // Findings quote errors, so those are redacted. Specs are not: otherwise the checks would miss a database that
+      // only its command identifies, and tell a viewer that all is well.
       if (!hidesValues(person, route)) return facts;
       return Array.isArray(facts)
         ? ((await inSlices(this.request, facts, withoutQuotations)) as T)
@@ -208,7 +214,8 @@ async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Par
   return {
     services,
     tasks: await reads.get("tasks", "GET /tasks", readTroubledTasks),
-    // After the services: a site that is down then was not read before its service had started.
+    // Read the sites after the services. Otherwise a service that starts between the two reads would be seen running
+    // while its site is still seen as down.
     sites: await reads.get("the sites", "GET /skep/v1/sites", async ({ call }) =>
       (await control().getProxy({ consistency }, call)).sites.map(siteJson),
     ),
@@ -252,7 +259,7 @@ async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Par
               (await control().getCluster({ consistency }, call)).cluster?.damagedBackups ?? [],
             ),
           ),
-    // The repository is no concern of a team, whose own copies are in the next fact.
+    // A team gets no status of the off-site repository. `offsiteContents` covers the team's own off-site copies.
     offsite: person.team
       ? undefined
       : await reads.get("the off-site copies", "GET /skep/v1/offsite", offsiteStatus),
@@ -324,7 +331,8 @@ export class FactReader {
     using limit = deadline(this.#clock, READ_LIMIT_MS + MANAGER_ANSWER_MS * timeoutFactor, signal);
     const reads = new Reads(ask(limit.signal));
     const { modules, person } = reads.request;
-    // Read first: if the manager has caught up by now, no other fact is from before that.
+    // Read the node's state first: if it says that the manager has caught up with its log, all later reads are from
+    // after that.
     const swarm = await abortable(swarmInfo(reads.request), limit.signal);
     const isManager = swarm.ControlAvailable;
     const { nodes, times } =

@@ -35,7 +35,10 @@ export class EngineWatch {
     this.#clock = clock;
   }
 
-  /** Throws {@link SilentEngineError} if the engine still hangs: it would run the request when it recovers. */
+  /**
+   * Throws {@link SilentEngineError} if the engine still hangs. A request that was sent to it would run when it
+   * recovers.
+   */
   async refuseHung(signal: AbortSignal): Promise<void> {
     if (!this.#isHung) return;
     const late = new SilentEngineError("the request was not sent to it");

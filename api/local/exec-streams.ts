@@ -49,7 +49,7 @@ export class ExecStreams {
     const id = execOf(url, "start");
     if (id === undefined || this.#open.has(id) || this.#cut.has(id)) return () => {};
     this.#open.add(id);
-    // A full disk must not prevent the command that may clean it up.
+    // Failures are only logged: a full disk must not prevent the command that may clean it up.
     this.#attempt(() => {
       mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
       writeFileSync(join(this.#dir, id), "", { mode: 0o600 });

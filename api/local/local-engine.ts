@@ -31,7 +31,7 @@ export const GLANCE_AGAIN_MS = 250;
 /** Timeout of swarmd's own calls to an engine that answers pings. Measuring or pruning volumes takes minutes. */
 const CALL_MS = 30 * 60_000;
 
-/** How long a connection waits for another read, and how many do. */
+/** How long an idle connection to the engine is kept for reuse, and how many are kept. */
 const IDLE_MS = 5_000;
 const IDLE_CONNECTIONS_MAX = 4;
 
@@ -127,7 +127,10 @@ export class LocalEngine implements Passthrough {
     }
   }
 
-  /** Outlasts a short {@link glance}, so that an engine that is merely slow gets the whole time again. */
+  /**
+   * Continues after a short {@link glance} has given up. If the engine is merely slow and answers after all, the next
+   * glance waits the full time again.
+   */
   async #read(path: string): Promise<LocalReply> {
     using limit = deadline(this.#clock, GLANCE_MS, NEVER);
     try {
@@ -192,7 +195,7 @@ export class LocalEngine implements Passthrough {
     });
     socket.once("error", end);
     socket.once("close", () => upstream.destroy());
-    // A slow client has not read everything yet.
+    // End the socket before destroying it, because a slow client may not have read everything yet.
     upstream.once("close", () => socket.end(() => socket.destroy()));
     const guard = this.#watch.guard(NEVER);
     onAbort(guard.signal, () => upstream.destroy(guard.signal.reason as Error));

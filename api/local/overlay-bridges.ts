@@ -47,7 +47,7 @@ function byOverlay(listed: readonly unknown[]): Bridges {
   return groupBy(sorted, (one) => overlayOf(one) ?? "");
 }
 
-/** The parts of an overlay on the local engine, by its id or a prefix of the id. */
+/** The local engine's networks for an overlay (one for each subnet), by the overlay's id or a prefix of the id. */
 export async function bridgesOf(request: ApiRequest, id: string): Promise<readonly LocalNetwork[]> {
   const all = await overlayBridges(request);
   const [, found = []] = [...all].find(([overlay]) => overlay.startsWith(id)) ?? [];
@@ -62,7 +62,7 @@ export async function bridgeOf(request: ApiRequest, id: string): Promise<LocalNe
   return joinedParts(parts.filter((one) => one !== undefined));
 }
 
-/** The parts of an overlay as one network, which has the name of the first. */
+/** Merges the engine's networks for one overlay into one network, which has the name of the first. */
 export function joinedParts(parts: readonly LocalNetwork[]): LocalNetwork | undefined {
   const [first, ...others] = parts;
   if (!first || others.length === 0) return first;

@@ -9,7 +9,10 @@ import {
   type LocalNetwork,
 } from "./overlay-bridges.ts";
 
-/** An overlay built from the node's network map and the local engine's network; either may be missing. */
+/**
+ * An overlay built from the node's network map (what the managers have told it about its overlays) and the local
+ * engine's network; either may be missing.
+ */
 function overlayFrom(
   id: string,
   mapped: OverlayNetwork | undefined,

@@ -1,6 +1,6 @@
 /** A string, or an integer that JavaScript's numbers may not hold, such as the largest value of a limit. */
 const STRING_OR_LARGE = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[])-?\d{16,}(?=[,}\]])/g;
-/** Such an integer while it is kept in a string. */
+/** Matches a large integer that `rewriteJson` has wrapped in a string. */
 const KEPT = /(?<=[:,[])"\\u0000(-?\d{16,})"/g;
 
 /** Changes a JSON text of the local engine. Large integers keep all their digits. */

@@ -1,4 +1,4 @@
-/** Keeps the values of secret variables out of the local engine's answers. */
+/** Keeps the values of secret variables (environment variables set from secrets) out of the local engine's answers. */
 import { entriesOf } from "../../contract/api/host-access.ts";
 import { SECRET_ENV_LABEL } from "../../contract/api/labels.ts";
 import { variableOf } from "../../model/secret-env.ts";

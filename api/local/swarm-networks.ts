@@ -30,8 +30,8 @@ async function toSwarm(
 }
 
 /**
- * Replaces the local engine's network ids in `spec`, which lists of networks contain, by the swarm's names. Throws
- * 403 for a network that exists on this node only.
+ * Replaces the local engine's network ids in `spec`, which clients may have taken from `GET /networks`, by the swarm's
+ * ids or names. Throws 403 for a network that exists on this node only.
  */
 export async function withSwarmNetworks(
   request: ApiRequest,

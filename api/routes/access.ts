@@ -29,7 +29,10 @@ export async function newTokenJson(
   return { ...accessTokenJson(token), Token: tokenText({ secret, pin, addresses }) };
 }
 
-/** A program passes its own creator on. Otherwise an admin could keep access through a token that a token has created. */
+/**
+ * Who is recorded as the creator of a new token. If a program's token creates it, that token's own creator is.
+ * Otherwise an admin who loses that role could keep access through a token that a token has created.
+ */
 function creatorOf({ name, nodeLogin, accessToken }: Person): TokenCreator | null {
   if (nodeLogin || !accessToken?.spec) return { user: name, hasBinding: false };
   if (accessToken.spec.grant) return accessToken.creator;

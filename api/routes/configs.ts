@@ -21,7 +21,10 @@ export async function findConfig(request: ApiRequest, ref: string): Promise<Conf
   return config;
 }
 
-/** The leader moves such a config into its stack's record, which a caller with limited access must not be able to overwrite. */
+/**
+ * A config with this label holds a stack's Compose files, and the leader moves it into the stack's record. A caller
+ * with limited access must not be able to overwrite that record.
+ */
 export function checkFilesLabel({ person }: ApiRequest, spec: ConfigSpec): void {
   if (person.label !== "" && labelOf(spec, STACK_FILES_LABEL) !== "")
     throw forbidden(`the label ${STACK_FILES_LABEL} is reserved: remove it from the config`);

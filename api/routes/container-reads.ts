@@ -33,7 +33,7 @@ function onOverlays(container: LocalContainer, parts: readonly OverlayPart[]): L
     parts.find(({ localName }) => localName === name);
   const networks = Object.entries(settings.Networks).map(([name, endpoint]) => {
     const part = partNamed(name);
-    // A container that has never run has no id there.
+    // A container that has never run has no `NetworkID` in its endpoint, and gets none here.
     const shown = part && endpoint?.NetworkID ? { ...endpoint, NetworkID: part.id } : endpoint;
     return [part?.name ?? name, shown];
   });

@@ -11,7 +11,10 @@ interface LocalContainer {
   readonly Config?: { readonly Labels?: Readonly<Record<string, string>> | null };
 }
 
-/** A task ends with its container and is replaced. If restarted, both would write to the same volumes. */
+/**
+ * Refuses to start the container of a task that has ended. The task is replaced, so the restarted container and its
+ * replacement would write to the same volumes.
+ */
 async function start(request: ApiRequest): Promise<ReplyTo<"POST /containers/:id/start">> {
   const { nodeId } = request.modules.node.localState();
   if (nodeId === "") return { kind: "local" };

@@ -86,7 +86,7 @@ async function join(
   const hasIpv6 = subnets.some(({ Subnet: subnet = "" }) => subnet.includes(":"));
   const at = { name: here?.Name ?? networkName, address: host };
   const sharedWith = given.shared ? await holderOf(request, at) : undefined;
-  // The other container is gone, and its task is about to end.
+  // The container whose address was to be shared is gone, and its task is about to end. Attach again without sharing.
   if (given.shared && sharedWith === undefined) return join(request, requested, name, false);
   return {
     taskId,
@@ -105,7 +105,10 @@ async function leave(request: ApiRequest, joined: readonly Joined[]): Promise<vo
     if (sharedWith === undefined) await request.modules.node.detach(taskId, signal);
 }
 
-/** Whether the tasks of shared addresses still exist: one ends if its container leaves before the next has joined. */
+/**
+ * Whether the containers whose addresses are shared still have them. The task that reserves such an address ends if the
+ * old container leaves the network before the new one has joined.
+ */
 async function isStillShared(request: ApiRequest, joined: readonly Joined[]): Promise<boolean> {
   for (const one of joined)
     if (one.sharedWith !== undefined && !(await stillHolds(request, one.sharedWith, one)))
@@ -144,7 +147,10 @@ async function withNetworks(
   return withNetworks(request, requested, name, work, false);
 }
 
-/** If the image is missing, `docker run` pulls it after its first attempt fails. */
+/**
+ * Whether the engine has the image. If not, no address is allocated: the creation fails, and `docker run` pulls the
+ * image and tries again.
+ */
 async function hasImage(request: ApiRequest): Promise<boolean> {
   const path = `/images/${encodeURI(request.body.text("Image"))}/json`;
   return (await requireLocal(request, { method: "GET", path }, NO_QUERY)).status !== 404;
@@ -186,7 +192,7 @@ interface InspectedContainer {
   readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, Json>> | null };
 }
 
-/** A container's settings on a part of an overlay. */
+/** A container's settings on `part`, one of the engine's networks that implement an overlay. */
 interface Held {
   readonly part: OverlayPart;
   readonly endpoint: JsonObject;
@@ -254,7 +260,8 @@ async function reconnect(
     reply = await connectWith(request, name, endpoint, leaveOld);
     return reply;
   } finally {
-    // The task with the old address waits a moment for the container to come back.
+    // Restore the old settings. The old address is still reserved: its task waits a moment for the container to come
+    // back.
     if (hasLeft && (!reply || reply.status >= 400))
       await askNetwork(request, part.localName, "connect", { EndpointConfig: old.raw });
   }

@@ -63,7 +63,7 @@ async function planMoves(
   return json(movesPlanJson(inventory?.plan ?? make("MovesPlan")));
 }
 
-/** The member's tasks that mount the volume. Throws 403 if an exec in one of them would. */
+/** The ids of the team's tasks that mount the volume. Throws 403 if the caller may not run a command in one of them. */
 async function tasksForCommand(
   request: ApiRequest,
   name: string,

@@ -156,7 +156,10 @@ async function* printLocal(request: ApiRequest, signal: AbortSignal): AsyncGener
   }
 }
 
-/** Filters that select swarm events, so that the client will not misread the event about a silent engine. */
+/**
+ * If a request has only these filters, its client expects events of the swarm, and will not misread the event that
+ * reports an engine which does not answer.
+ */
 const SWARM_KEYS: ReadonlySet<string> = new Set(["node", "service", "secret", "config"]);
 
 const SILENT_ENGINE: SwarmEvent = {
@@ -166,7 +169,7 @@ const SILENT_ENGINE: SwarmEvent = {
   attributes: { error: "the Docker Engine of this node does not answer: its events are missing" },
 };
 
-/** Reports that the engine is silent. In an endless stream, yields the engine's events once it answers again. */
+/** Reports that the engine does not answer. Without `until`, yields the engine's events once it answers again. */
 async function* printSilent(
   request: ApiRequest,
   { untilMs }: Wanted,
@@ -183,7 +186,10 @@ async function isEngineSilent(request: ApiRequest): Promise<boolean> {
   return (await glanceLocal(request, "/_ping", new URLSearchParams())) === "silent";
 }
 
-/** The source of the local engine's events. Throws 503 if it is silent, and the stream cannot say so. */
+/**
+ * The source of the local engine's events. Throws 503 if the engine does not answer, and the filters rule out an event
+ * that says so.
+ */
 async function localSource(request: ApiRequest, wanted: Wanted): Promise<Source<string>> {
   if (!(await isEngineSilent(request))) return (signal) => printLocal(request, signal);
   if ([...wanted.filters.keys()].every((key) => SWARM_KEYS.has(key)))

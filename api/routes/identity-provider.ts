@@ -38,7 +38,7 @@ export const identityProviderRoutes = {
     const { Issuer: issuer, ClientID: clientId, ClientSecret: clientSecret, CACert: caCert } = body;
     if (JSON.stringify(body).length > SETTINGS_CHARS_MAX)
       throw badRequest(`the provider's settings are larger than ${SETTINGS_CHARS_MAX >> 10} KiB`);
-    // With the address of its metadata, the library would not check the issuer's name.
+    // Given the URL of the metadata (`/.well-known/…`) as the issuer, openid-client would not check the issuer's name.
     if (!/^https:\/\/[^\s@?#]+$/.test(issuer) || issuer.includes("/.well-known/"))
       throw badRequest("invalid issuer: use https://HOST[:PORT][/PATH], without /.well-known/");
     if (clientId === "" || clientSecret === "")

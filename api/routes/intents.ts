@@ -1,4 +1,7 @@
-/** Stops, starts, restarts and removals of several services, which the leader carries out in dependency order. */
+/**
+ * Intents: stored requests to stop, start, restart or remove several services, which the leader carries out in
+ * dependency order.
+ */
 import type { IntentRequest, RecordedIntent } from "../../contract/api/intent-types.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import { OWN_ROUTES, type OwnRouteKey } from "../../contract/routes/table.ts";
@@ -129,7 +132,8 @@ export const intentRoutes = {
       if (isOver) break;
       await sleep(modules.clock, POLL_MS, call.signal);
     }
-    // Without services, everything has gone at once, which this manager may not have applied yet.
+    // A stack without services was removed in one step, which this manager may not have applied yet. So look for
+    // leftovers only if the stack had services.
     const left = Targets[0]?.Kind === "service" ? await objectsOf(request, name) : [];
     const staying = Targets.find(({ ID }) => left.some(({ id }) => id === ID));
     if (staying) throw notRemoved(staying);

@@ -79,7 +79,8 @@ function follow(request: ApiRequest, selector: LogSelector, task: TaskSpec | nul
     raw,
   };
   const options = readOptions(query, task);
-  // Docker's client looks up the task of each line, and a team may not see the proxy's.
+  // The HTTPS proxy's request lines are included only on request: Docker's client looks up the task of each line, and a
+  // team may not see the proxy's tasks.
   const withRequests = looseFlag(query, "requests") && options.containers.length === 0;
   const source = request.logs().subscribeLogs({ selector, options, withRequests }, call);
   const isTyped = can(request.version, "log types");

@@ -97,7 +97,9 @@ function isEnginesOwn(network: LocalNetwork): boolean {
   return overlayOf(network) === undefined && network.Scope !== SWARM_SCOPE;
 }
 
-/** The matching networks of the local engine. Throws 503 if it is silent: a list has no place for a warning. */
+/**
+ * The matching networks of the local engine. Throws 503 if it does not answer, since a list has no place for a warning.
+ */
 async function ownNetworks(
   request: ApiRequest,
   filters: Filters,
@@ -105,7 +107,7 @@ async function ownNetworks(
   const only = (key: string, word: string): boolean =>
     filters.get(key)?.every((value) => value === word) ?? false;
   const isSwarms = only("scope", SWARM_SCOPE);
-  // The engine also checks the other filters, including those without values.
+  // Skip the engine only if `scope=swarm` is the only filter. It validates the others, even those without values.
   if (isSwarms && Object.keys(readFilters(request.query)).length === 1) return [];
   const reply = await glanceLocal(request, "/networks");
   if (reply === "none") return [];
@@ -213,7 +215,7 @@ async function bridgeInTime(request: ApiRequest, id: string): Promise<LocalNetwo
 async function details(request: ApiRequest, found: FoundNetwork): Promise<Reply<Docker.Network>> {
   const isVerbose = strictFlag(request.query, "verbose") && request.modules.control() !== undefined;
   const services = isVerbose ? await servicesOn(request, found.network) : {};
-  // The names of containers contain those of their services.
+  // A caller who is restricted to a label sees no containers, whose names would reveal the services of others.
   const bridge =
     request.person.label === "" ? await bridgeInTime(request, found.network.id) : undefined;
   return json(networkDetailsJson(found.network, { ...found, services, bridge }, request.version));
@@ -255,7 +257,10 @@ async function createSwarmNetwork(request: ApiRequest, spec: NetworkSpec): Promi
   }
 }
 
-/** Such a network belongs to the local engine and has no driver. Outside its own swarm, the engine refuses `overlay`. */
+/**
+ * A config-only network belongs to the local engine and has no driver. `Driver` is left out, because an engine that is
+ * not in a Docker swarm refuses `overlay`.
+ */
 async function createConfigOnly(request: ApiRequest): Promise<Reply<never>> {
   const fields = Object.entries(request.body.raw).filter(([key]) => key.toLowerCase() !== "driver");
   const body = Object.fromEntries(fields);
@@ -274,7 +279,10 @@ function nameTaken(name: string, owner: string): RequestError {
   );
 }
 
-/** The names of the swarm's networks; on a worker, those that it uses. If unreadable, the engine still works. */
+/**
+ * The names of the swarm's networks; on a worker, those that it uses. Empty if they cannot be read, so that networks of
+ * the engine can still be created.
+ */
 async function swarmNames(request: ApiRequest): Promise<readonly string[]> {
   const { modules } = request;
   if (!modules.control()) return modules.node.overlays().map(({ name }) => name);
@@ -292,7 +300,10 @@ async function refuseLocalName(request: ApiRequest, name: string): Promise<void>
   if (other) throw nameTaken(name, `a local network of this node (${other.Id.slice(0, 12)})`);
 }
 
-/** A Compose file does not label its default network, yet an operator with `label=` must be able to remove it. */
+/**
+ * Adds the label to which the caller is restricted. A Compose file does not label its default network, yet such an
+ * operator must be able to remove it.
+ */
 export function withCallersLabel({ person }: ApiRequest, spec: NetworkSpec): NetworkSpec {
   if (person.label === "") return spec;
   const [key = "", ...value] = person.label.split("=");
@@ -372,7 +383,7 @@ export const networkRoutes = {
   "POST /networks/create": create,
   "DELETE /networks/:id": remove,
 
-  // The check of the role has done all the work.
+  // This route only asks whether the caller may create the network, which the access check has already decided.
   "POST /skep/v1/networks/plan": () => Promise.resolve(empty()),
 
   "GET /skep/v1/networks/usage": async (request) => json(await addressUsage(request)),

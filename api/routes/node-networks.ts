@@ -17,7 +17,7 @@ async function askedId(request: ApiRequest): Promise<string> {
   return (await findNode(request, ref)).id;
 }
 
-/** Asks another node through the leader; the local one also answers while there is none. */
+/** Another node is asked through the leader. The local node is asked directly, which also works without a leader. */
 async function reportOf(request: ApiRequest, fix: boolean): Promise<NetworkReport> {
   const { node } = request.modules;
   const nodeId = await askedId(request);

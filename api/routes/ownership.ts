@@ -12,7 +12,10 @@ import type { ApiRequest } from "../api-request.ts";
 import { empty, type Handlers } from "../route.ts";
 import { readRecords } from "./stack-records.ts";
 
-/** A run would stay with the former team, which could reach the volumes through it for as long as it lasts. */
+/**
+ * Throws if the stack or service has one-off runs. They would stay with the former team, which could reach the volumes
+ * through them for as long as they last.
+ */
 async function mustHaveNoRuns(
   { control, consistency, call }: ApiRequest,
   kind: "stack" | "service",

@@ -84,11 +84,11 @@ async function remove(
   return removed;
 }
 
-/** The engine's filters cannot exclude images by id, so the others are removed one by one. */
+/** The engine's filters cannot exclude the needed images by id, so the unneeded ones are removed one by one. */
 async function prune(request: ApiRequest): Promise<ReplyTo<"POST /images/prune">> {
   if ((await neededHere(request)).size === 0) return { kind: "local" };
   const candidates = await candidatesOf(request);
-  // Asked again, because the leader must have seen every candidate.
+  // Ask the leader again, so that its answer also covers images that have arrived since the first time.
   const needed = await neededHere(request);
   const ImagesDeleted: Removed[] = [];
   let SpaceReclaimed = 0;

@@ -53,13 +53,13 @@ async function candidatesOf(request: ApiRequest): Promise<readonly EngineVolume[
   );
 }
 
-/** The engine's filters cannot exclude volumes by name, so the others are removed one by one. */
+/** The engine's filters cannot exclude the needed volumes by name, so the unneeded ones are removed one by one. */
 async function pruneUnneeded(request: ApiRequest): Promise<Reply> {
   const candidates = await candidatesOf(request);
   const measured =
     candidates.length === 0 ? [] : await readVolumes(request, "/system/df", { type: "volume" });
   const sizes = new Map(measured.map(({ Name, UsageData }) => [Name, UsageData?.Size ?? 0]));
-  // Asked again, because measuring may take long and the leader must have seen every candidate.
+  // Ask the leader again: measuring may take long, and the answer must also cover volumes created since the first time.
   const needed = new Set((await neededHere(request)).map(({ name }) => name));
   const deleted: string[] = [];
   for (const { Name } of candidates.filter((one) => !needed.has(one.Name))) {
@@ -74,7 +74,10 @@ async function pruneUnneeded(request: ApiRequest): Promise<Reply> {
   return json({ VolumesDeleted: deleted, SpaceReclaimed });
 }
 
-/** Leaves pruning to the engine, unless it could remove a volume that a service needs or the client's version keeps. */
+/**
+ * Leaves pruning to the engine, unless that could remove a volume that a service needs, or a named volume that the
+ * client's API version would spare.
+ */
 export async function pruneVolumes(request: ApiRequest): Promise<Reply> {
   const { version, query, modules, call } = request;
   await modules.passthrough?.greet(call.signal);

@@ -37,7 +37,9 @@ export async function visibleReceivers(request: ApiRequest): Promise<readonly Re
   return receivers.map(receiverJson).filter(({ Team }) => !person.team || Team === person.team);
 }
 
-/** Limits a member's reference to the team's receivers. */
+/**
+ * Resolves `ref`. For a team's member, it finds only the team's own receivers (the webhooks that get notifications).
+ */
 async function ownRef(request: ApiRequest, ref: string): Promise<string> {
   if (!request.person.team) return ref;
   const own = (await visibleReceivers(request)).find(({ ID, Name }) => ID === ref || Name === ref);

@@ -13,15 +13,15 @@ import { make } from "../../proto/codec.ts";
 import type { Cluster, Service, ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 
-/** Whether a manager of release 0.6.0 can lead. */
+/** Whether a manager runs release 0.6.0, and so could become the leader with it. */
 async function hasOldManager({ control, consistency, call }: ApiRequest): Promise<boolean> {
   const { nodes } = await control().listNodes({ filter: null, page: null, consistency }, call);
   return !managersWaitByDefault(nodes);
 }
 
 /**
- * Makes a service in Compose mode sticky if an update gives it its first data while a manager of release 0.6.0 can lead.
- * Such a leader lets only sticky services wait.
+ * Sets `stickyVolumes` (a replica returns to the node with its volumes) if an update gives its first data to a service
+ * of `swarm up` while a manager of release 0.6.0 can lead. Such a leader lets only sticky services wait for that node.
  */
 export async function withWaitForOldLeader(
   request: ApiRequest,
@@ -38,7 +38,10 @@ export async function withWaitForOldLeader(
   return { ...spec, task: { ...task, placement } };
 }
 
-/** A leader of release 0.6.0 does not look for second servers, so a database in Compose mode gets no further server while one can lead. */
+/**
+ * Refuses to start another server of a database that `swarm up` has deployed, while a manager of release 0.6.0 can
+ * lead. Such a leader does not check for a second server on the same files.
+ */
 export async function checkLeaderGuards(
   request: ApiRequest,
   spec: ServiceSpec | null,
@@ -65,7 +68,10 @@ export function retentionWarnings(
   return notice ? [`service ${spec?.annotations?.name}: of its backups, ${notice}`] : [];
 }
 
-/** {@link retentionWarnings}, with the swarm's rule if the service comes under it or leaves it. */
+/**
+ * {@link retentionWarnings}, which also considers the swarm's backup schedule if the change puts the service under that
+ * schedule or takes it out.
+ */
 export async function readRetentionWarnings(
   request: ApiRequest,
   spec: ServiceSpec | null,
@@ -78,7 +84,10 @@ export async function readRetentionWarnings(
   return retentionWarnings(spec, stored, cluster ?? undefined);
 }
 
-/** Compose mode accepts such a schedule, because only a node can tell whether the image declares a volume. */
+/**
+ * Warns of a backup schedule on a service without a named local volume. That is accepted in stacks of `swarm up`,
+ * because only a node can tell whether the image declares a volume.
+ */
 export function scheduleWarnings(spec: ServiceSpec, stored: ServiceSpec | null): readonly string[] {
   const lacksVolume = (one: ServiceSpec | null): boolean =>
     Boolean(one?.volumeBackup) && !hasLocalVolume(one?.task);
@@ -88,7 +97,10 @@ export function scheduleWarnings(spec: ServiceSpec, stored: ServiceSpec | null):
   ];
 }
 
-/** Warns where the policy `wait` overrules the service's label, and where a label ends backups. */
+/**
+ * Warns if the swarm's volume policy `wait` overrules the service's `skep.volume=start-empty`, and if
+ * `skep.backup.none` ends its backups.
+ */
 export async function dataWarnings(
   request: ApiRequest,
   spec: ServiceSpec,

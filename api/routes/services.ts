@@ -138,7 +138,8 @@ export function readSpec(request: ApiRequest, stored: Service | null = null): Wa
     return { spec: restarted(stored.spec), warnings: [] };
   const header = request.headers["x-registry-auth"];
   const registryAuth = typeof header === "string" ? header : "";
-  // Every API version knows all fields of ports, so none of those has to be kept.
+  // `knownBody` keeps the stored fields that the client's API version lacks. Every version knows all fields of ports,
+  // so it does not need the stored ports.
   const { body, warning } = knownBody(request.version, "service", request.body, () =>
     stored?.spec ? plainJson(specJsonWithoutPorts(stored.spec)) : {},
   );
@@ -151,7 +152,7 @@ function checkRemovals({ body }: ApiRequest, spec: ServiceSpec, stored: ServiceS
   const had = specJsonWithoutPorts(stored).Labels;
   // Most services have no such label, and translating a large spec is slow.
   if (omittedLabels(SERVICE_OPTIONS, had, {}).length === 0) return;
-  // The spec has no empty labels, and a restart has no body.
+  // An empty label asks for a removal, but only the body still has it. A restart has no body, so add the spec's labels.
   const wanted = { ...body.map("Labels"), ...specJsonWithoutPorts(spec).Labels };
   const omitted = omittedLabels(SERVICE_OPTIONS, had, wanted);
   if (omitted.length === 0) return;
@@ -259,10 +260,11 @@ export async function readUpdate(
   const stored = await findService(request, param(request, "id")).catch(onCode(null, "not-found"));
   if (stored?.isOneOff)
     throw badRequest("a one-off run cannot be updated, or its command would run twice");
-  // Without a spec, a manager that does not know revisions refuses the update.
+  // A rollback to a revision sends no spec, so that a manager that does not know revisions refuses the update.
   const read = back.rollbackTo ? null : readSpec(request, stored);
   const found = stored ?? (await findService(request, param(request, "id")));
-  // The leader refuses the update if the service changes after this, because its version does too.
+  // `seen` has fingerprints of the service as the client saw it. If the service changes after this check, so does its
+  // version, and the leader refuses the update.
   checkSeen([found], query.getAll("seen"));
   const { id, spec: had } = found;
   const isUpdate = back.rollback === UpdateServiceRequestRollback.NONE;

@@ -1,4 +1,7 @@
-/** The records of stacks, and the request that stores a deployment which a client has planned. */
+/**
+ * The records of stacks (what the swarm stores about each stack, such as its files and releases), and the request that
+ * stores a deployment which a client has planned.
+ */
 import { WRITES_MAX } from "../../contract/api/stack-record-types.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";

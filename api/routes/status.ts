@@ -53,7 +53,11 @@ function stateBackupJson(report: StateBackupReport | null): Skep.StateBackup | u
   return { Path: some(path), MadeAt, DueAt, Error: some(error) };
 }
 
-/** The object of a fault may be another team's, and its error may name or quote anything. The swarm's state is no concern of a team. */
+/**
+ * Removes the object and the error from each fault (a loop that keeps failing): the object may be another team's, and
+ * the error may quote anything. A caller who is limited to a team or label does not get the state backup's status
+ * either.
+ */
 function withoutDetails(manager: Skep.Manager, person: Person): Skep.Manager {
   const { Report: report } = manager;
   if (!report) return manager;

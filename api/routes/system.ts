@@ -29,8 +29,8 @@ const SILENT_ENGINE_WARNING =
   "not shown. See: systemctl status docker";
 
 /**
- * Such an address is valid if it is forwarded to the node. Otherwise it is probably a typing error, and no other
- * node can connect.
+ * Warns if the node advertises an address that it does not have. That is valid if the address is forwarded to the node.
+ * Otherwise it is probably a typing error, and no other node can connect.
  */
 function addressWarnings({ node }: ApiModules): readonly string[] {
   const { nodeAddr, state } = node.localState();

@@ -27,10 +27,13 @@ const FILTER_KEYS = [
   TROUBLED_FILTER,
 ];
 
-/** The JSON of a longer list would only displace itself from the cache. */
+/** A longer list of tasks bypasses the JSON cache, where its later entries would only evict its earlier ones. */
 const KEPT_TASKS_MAX = 10_000;
 
-/** A task in a list. It shows its networks, which may change without it. */
+/**
+ * The cached JSON of a task in a list. It includes the task's networks, which can change while the task does not, so
+ * their versions are part of the cache key.
+ */
 function listed(
   { texts }: ApiRequest,
   task: Task,

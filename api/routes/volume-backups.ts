@@ -78,9 +78,15 @@ interface SetChoice {
 }
 
 interface ChosenSet {
-  /** The replica of the service, as it is written in IDs, or empty. */
+  /**
+   * The replica as it is written in the IDs of backups: its slot, or the node for a global service. Empty if none is
+   * chosen.
+   */
   readonly place: string;
-  /** If the set has the name of another service, with which this one shares it: the replica in its ID. */
+  /**
+   * Set if the backup set (one backup of all volumes of a replica) was saved under another service, which shares the
+   * volumes with this one: that service's replica in the set's ID.
+   */
   readonly savedAt?: string;
   readonly latestMs: number;
   readonly isExact: boolean;
@@ -240,7 +246,7 @@ export const volumeBackupRoutes = {
   },
 
   "GET /skep/v1/volume-backups": async (request, { query }) => {
-    // Whether a set is complete shows only with its other volumes.
+    // List all volumes and filter afterwards: whether a backup set is complete depends on its other volumes too.
     const parts = await inventoriesOf(request, {
       kind: "listBackups",
       listBackups: { volume: "" },

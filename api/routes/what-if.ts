@@ -14,8 +14,8 @@ import { answerJson } from "./status.ts";
 const WORKER_WAIT_MS = 3_000;
 
 /**
- * The forecast for the loss of nodes. If the leader is among them, it includes what the next one could not reach. A worker
- * answers only for its own ID.
+ * The forecast for the loss of nodes. If the leader is among them, it lists the nodes that each remaining manager would
+ * be cut off from as the next leader. A worker answers only for its own ID.
  */
 export async function whatIf(request: ApiRequest, refs: readonly string[]): Promise<NodeLoss> {
   const { call, consistency, modules } = request;

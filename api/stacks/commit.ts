@@ -53,7 +53,7 @@ const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
 /** `check` and `forecast` build the same transaction as `commit`, and drop it. `forecast` also says what becomes of the tasks. */
 export type CommitMode = "commit" | "check" | "forecast";
 
-/** Those entries that cannot be derived again come first. */
+/** At most `ENTRIES_MAX` entries. Those that cannot be derived again (`isNeeded`) are kept first. */
 function fewest<T>(entries: readonly T[] = [], isNeeded: (entry: T) => unknown): readonly T[] {
   if (entries.length <= ENTRIES_MAX) return entries;
   return [...entries.filter(isNeeded), ...entries.filter((one) => !isNeeded(one))].slice(
@@ -107,7 +107,7 @@ function withIds<S extends ServiceSpec>(spec: S, ids: ReadonlyMap<string, string
   return { ...spec, ...resolved };
 }
 
-/** Throws an error that is not the fault of the write. */
+/** Converts the error of a write to a refusal. Rethrows an error that is not the fault of the write. */
 function refusalOf(Kind: StackRefusal["Kind"], Name: string, error: unknown): StackRefusal {
   const isOwn = isSwarmError(error, "failed-precondition", ...Object.values(CODE_BY_STATUS));
   if (!isOwn && !(error instanceof RequestError)) throw error;
@@ -140,7 +140,8 @@ async function admit(
       objects.push(await readObjectWrite(request, write));
     } catch (error) {
       const refusal = refusalOf(write.Kind, write.Spec?.Name ?? "", error);
-      // An old version that is gone, or that the caller may not remove, is no reason to refuse the deployment.
+      // Failing to remove an old version of a secret or config, because it is gone or the caller may not remove it, is
+      // no reason to refuse the deployment.
       if (write.Action !== "remove") refusals.push(refusal);
     }
   }
@@ -149,7 +150,7 @@ async function admit(
   const after = withCreated(request, objects);
   const services = new Map(snapshot.Services.map((one) => [one.ID, one]));
   const writes = [];
-  // Without a refused object, the services that use it would be refused for the wrong reason.
+  // If an object was refused, skip the services: those that use it would be refused for the wrong reason.
   for (const write of refusals.length > 0 ? [] : changes.Services) {
     await clock.turn();
     const { ID = "", Spec } = write;
@@ -237,9 +238,10 @@ async function dryRun(
 }
 
 /**
- * Stores a deployment. If its new secrets and configs make it too large for a transaction, a dry run comes first, then those
- * are staged, and then the rest is stored, which keeps them. Otherwise they are removed: at once if the leader can be asked, or else
- * by its `stagedFileCollector`.
+ * Stores a deployment. If its new secrets and configs make it too large for one transaction, it is checked in a dry
+ * run, those objects are stored ahead in batches ("staged"), and then the rest is stored, which makes them permanent.
+ * After a failure, the staged objects are removed: at once if the leader can be asked, or else by its
+ * `stagedFileCollector`.
  */
 async function store(
   request: ApiRequest,
@@ -269,7 +271,7 @@ async function store(
     isStored = true;
     return done;
   } finally {
-    // The caller may have gone.
+    // The cleanup has its own deadline, because the caller may have disconnected.
     using limit = deadline(modules.clock, CLEAN_UP_MS, new AbortController().signal);
     const removals = batches
       .flat()
@@ -304,7 +306,7 @@ export async function commitStack(
   } catch (error) {
     if (isSwarmError(error, "out-of-sequence")) throw stackConflict(name);
     if (hasReason(error, "too-large")) throw stackTooLarge(name, messageOf(error));
-    // The leader has seen only a part of the stack.
+    // With refusals, the leader has seen only a part of the stack, so its error may be misleading. Report the refusals.
     if (refusals.length === 0) throw error;
     done = make("UpdateStackResponse");
   }

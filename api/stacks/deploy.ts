@@ -1,4 +1,7 @@
-/** Plans a deployment on one snapshot, and stores it in one transaction. A plan builds that transaction and drops it. */
+/**
+ * Plans a deployment on one snapshot, and stores it in one transaction. A request for just the plan builds that
+ * transaction and drops it.
+ */
 import type { ApiRequest } from "../api-request.ts";
 import { nodeError, RequestError } from "../request-error.ts";
 import { swarmInfo } from "../routes/system.ts";
@@ -94,7 +97,7 @@ async function planAndCommit(
     draft.changes,
     isRefused ? "check" : mode,
   );
-  // A deployed service goes on without its first fixed addresses if it cannot have them.
+  // If an existing service is refused when it gets fixed IP addresses for the first time, plan again without those.
   const refused = outcome.Refusals.filter(
     ({ Kind, Name }) => Kind === "service" && draft.addressed.includes(Name),
   ).map(({ Name, Message }) => [Name, Message] as const);
@@ -130,7 +133,10 @@ async function answer(request: ApiRequest, asked: StackCall): Promise<Reply> {
   }
 }
 
-/** In an edit, a message may quote a placeholder for a value that the manager does not have. */
+/**
+ * Rethrows an error with placeholders described in words. When stored files are edited, placeholders stand for the
+ * values that were not stored with the stack, and a message may quote one.
+ */
 function refuse(error: unknown): never {
   const refusal = nodeError(error);
   if (!(refusal instanceof RequestError)) throw error;

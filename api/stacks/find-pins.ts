@@ -75,7 +75,7 @@ export async function findPins(
   nodes: readonly Node[],
 ): Promise<Pins> {
   const limit = new Limit(LOOKUPS_MAX);
-  // Node warns of many listeners on an ordinary signal.
+  // All lookups listen to this signal. On an ordinary one, Node would warn of too many listeners.
   using link = linked(request.call.signal);
   const found = [...lookups].map(async ([key, one]) => {
     const find = (): Promise<FoundPin> =>

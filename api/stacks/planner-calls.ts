@@ -17,7 +17,9 @@ import type { ProjectNames } from "../../contract/stack-changes.ts";
 import type { Findings } from "../../manager/stacks/planner/prepare.ts";
 import type { Deployment } from "../../manager/stacks/planner/deployment.ts";
 
-/** A deployment between two calls. As bytes, it costs the main thread only a copy. */
+/**
+ * A serialized deployment, between two calls to the planner's thread. As bytes, it costs the main thread only a copy.
+ */
 type Packed = Uint8Array;
 
 const unpack = (packed: Packed): Deployment => deserialize(packed) as Deployment;

@@ -60,7 +60,10 @@ function startThread(): Worker {
   );
 }
 
-/** Even in linear time, reading and comparing the largest files takes seconds, in which the main thread would answer nothing. */
+/**
+ * Runs the planner in worker threads. Even in linear time, reading and comparing the largest files takes seconds, in
+ * which the main thread would answer nothing.
+ */
 export class PlannerThreads implements Planner {
   readonly #clock: Clock;
   readonly #limit = new Limit(THREADS_MAX);

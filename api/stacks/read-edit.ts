@@ -1,4 +1,7 @@
-/** Loads a stack's stored files, and the edited files of a request, with the inputs of the last deployment. */
+/**
+ * Loads a stack's stored files, and the edited files of a request, with the inputs of the last deployment: its
+ * directory, profiles, variables and other files. Placeholders stand for values that were not stored.
+ */
 import { relative } from "node:path/posix";
 import { MAIN_SCOPE, type StackInputs, storedProject } from "../../compose/inputs.ts";
 import type { Stack } from "../../compose/load.ts";
@@ -24,7 +27,7 @@ type Images = ReadonlyMap<string, string | undefined>;
 /** Levels of an unknown directory, so that paths with `..` still contain its placeholder. */
 const DIRECTORY_LEVELS = 16;
 
-/** Where format 1, which has no inputs, begins. */
+/** The initial inputs for a stack that was stored in format 1, which has only the Compose files. */
 const UNKNOWN_INPUTS: StackInputs = {
   Directory: `/${unknownValue("the directory")}`.repeat(DIRECTORY_LEVELS),
   Profiles: ["*"],
@@ -129,7 +132,8 @@ function recoverInputs(
     );
   };
   const all = loaded(load());
-  // What loading does not need is a change that the user makes now.
+  // Drop each given variable or file that the stored files can be loaded without. It counts as a change that the user
+  // makes now, not as an input of the last deployment.
   for (const given of [variables, others] as readonly Set<unknown>[])
     for (const one of Array.from(given)) {
       given.delete(one);

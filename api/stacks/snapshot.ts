@@ -75,7 +75,10 @@ export function ifNodesFail(error: unknown): undefined {
   throw error;
 }
 
-/** The record. If it was converted from a config, the record of changes says who wrote that. */
+/**
+ * The stack's record as JSON. If the record was converted from a config, the person who wrote that config is looked up
+ * in the history of changes.
+ */
 async function recordJson(request: ApiRequest, stack: Stack): Promise<StackRecord> {
   const record = stackRecordJson(stack);
   const { PreviousWriter: writer } = record;
@@ -93,7 +96,7 @@ async function recordJson(request: ApiRequest, stack: Stack): Promise<StackRecor
 
 /**
  * One state of a stack, with what the lists of each kind would show the caller, who is at least an operator.
- * @throws SwarmError `failed-precondition` if the leader has not converted this stack yet
+ * @throws SwarmError `failed-precondition` if the leader has not yet converted the stack's config into a record
  */
 export async function readSnapshot(
   request: ApiRequest,

@@ -117,7 +117,10 @@ function matching<T extends Owned>(created: readonly T[], filter: ListFilter | n
   );
 }
 
-/** `request` with each list read only once. The check of each new object's owner lists all objects of its stack. */
+/**
+ * `request` with each list read only once. Otherwise the check of each new object's owner would list all objects of its
+ * stack again.
+ */
 export function withListsKept(request: ApiRequest): ApiRequest {
   const once = <Q, R>(list: (asked: Q, call: Call) => Promise<R>): typeof list => {
     const lists = new Map<string, Promise<R>>();

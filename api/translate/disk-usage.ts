@@ -104,6 +104,6 @@ export function diskUsageJson(
   const kept = withoutDropped(version, "disk usage", types.length > 0 ? lists : old);
   if (!can(version, "disk usage totals")) return kept;
   const totals = chosen.map(([, name, count]) => [name, count(old, isVerbose)]);
-  // A client that asks for details supports the totals.
+  // A client that asks for details reads them from the totals, so it does not need the older fields.
   return { ...(isVerbose ? {} : kept), ...Object.fromEntries(totals) };
 }

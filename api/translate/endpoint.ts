@@ -35,7 +35,7 @@ export function portJson(port: PortConfig): Docker.Port {
   return Object.assign(wantedPortJson(port), { HostAddresses: some(port.hostAddresses) });
 }
 
-/** One port of a spec, whose addresses are in the service's labels. */
+/** One port of a spec. Its host addresses are left out, because they are shown in the service's labels. */
 function wantedPortJson(port: PortConfig): Docker.Port {
   return {
     Name: some(port.name),
@@ -51,7 +51,10 @@ function labelOf({ publishedPort, targetPort, protocol }: PortConfig): string {
   return portLabel({ PublishedPort: publishedPort, TargetPort: targetPort, Protocol });
 }
 
-/** `others` and the labels of the ports. Those can be thousands, which are slow to copy, so they are added last. */
+/**
+ * `others` and a label with the host addresses of each port that has some. Ports can be thousands, whose labels are
+ * slow to copy, so they are added last.
+ */
 export function labelsWithPorts(others: Docker.Labels, spec: EndpointSpec | null): Docker.Labels {
   const ports = spec?.ports.filter(isRestricted) ?? [];
   if (ports.length === 0) return others;

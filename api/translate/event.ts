@@ -129,7 +129,10 @@ export function toSwarmEvent({ kind, object, oldObject }: WatchEvent): SwarmEven
   };
 }
 
-/** The event of a service whose task has begun to run away from its slot's volumes; undefined for other changes. */
+/**
+ * A service's event for a task that has begun to run on another node than the one with its slot's volumes; undefined
+ * for other changes.
+ */
 export function toLeftVolumesEvent({ object, oldObject }: WatchEvent): SwarmEvent | undefined {
   if (object?.object !== "task" || oldObject?.object !== "task") return undefined;
   const { task } = object;

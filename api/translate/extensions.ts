@@ -56,7 +56,10 @@ function withField(type: Type, message: unknown, path: readonly string[], value:
   return { ...fields, [key]: withField(resolvedType as Type, old, rest, value) };
 }
 
-/** How to remove `label`. The flag that clears what it needs leaves it, if it ends only on purpose. */
+/**
+ * Advice on how to remove `label`. One with `explicitRemoval` is not cleared along with the label that it needs, so the
+ * advice names the flags that clear it.
+ */
 function removalOf(table: OptionTable, labels: Labels, label: string): string {
   if (!table[label]?.explicitRemoval) return "remove this label";
   const flags = omittedLabels(table, labels, {})

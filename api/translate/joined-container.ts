@@ -82,7 +82,7 @@ export function withAddress(
   endpoint: JsonObject | undefined,
   { address, ipv6 }: Pick<GivenAddress, "address" | "ipv6">,
 ): Json {
-  // On a native network the engine assigns the addresses.
+  // The swarm allocates no address on a native network (one that is no overlay); the engine assigns it.
   if (address === "") return { ...endpoint?.raw };
   const ipv4 = withField(endpoint?.object("IPAMConfig")?.raw ?? {}, "IPv4Address", address);
   const ipam = ipv6 === "" ? ipv4 : withField(ipv4, "IPv6Address", ipv6);

@@ -75,7 +75,7 @@ export interface NetworkDetails extends Pick<GetNetworkResponse, "subnets" | "pe
 
 /** The containers of this node, and the node itself under Docker's name for it. */
 function containersJson({ spec }: Network, bridge: LocalNetwork): Docker.Network["Containers"] {
-  // The node has no address of its own on a native network.
+  // The node has no address of its own on a native network (one that is no overlay, such as a swarm-scoped bridge).
   if (bridge.Labels?.[NATIVE_LABEL]) return { ...bridge.Containers };
   // As in Docker, the node leaves an overlay with its last container.
   if (!spec?.ingress && Object.keys(bridge.Containers ?? {}).length === 0) return {};

@@ -102,7 +102,7 @@ function latestSetName({ backupId }: Pick<BackupKeepers, "backupId">): string {
   return name ? setIdOf(name) : backupId;
 }
 
-/** The nodes that store the set without known damage. */
+/** The nodes that store the backup set (one backup of all volumes of a replica) without known damage. */
 function soundNodeIds(kept: BackupKeepers, { backupDamage }: Service): readonly string[] {
   const damaged = backupDamage?.copies.filter((one) => latestSetName(one) === latestSetName(kept));
   return kept.nodeIds.filter((id) => !damaged?.some(({ nodeId }) => nodeId === id));
@@ -124,7 +124,10 @@ function backupStatusJson(service: Service): Docker.Service["BackupStatus"] {
   };
 }
 
-/** Without a schedule, the sets that were made still exist, but nothing is wrong with a schedule. */
+/**
+ * The backup status of a service without a schedule: the backup sets that were made still exist and are shown, but
+ * errors and warnings are left out.
+ */
 function unscheduledStatusJson(
   service: Service,
   coverage: BackupCoverage | null,
@@ -136,14 +139,14 @@ function unscheduledStatusJson(
   return { TriedAt, LastSuccessAt, Keepers, LatestSets };
 }
 
-/** The damage counts while a damaged copy is recorded. */
+/** Describes the damage to the service's backups for as long as a damaged copy is recorded. */
 function backupDamageText(
   { backupDamage: damage, backupStatus }: Service,
   makesSets: boolean,
 ): string | undefined {
   if (!damage) return undefined;
   if (damage.copies.length > 0) return damage.text;
-  // A record of 0.6.0 names no copy, and ends with the next backup.
+  // Skep 0.6.0 recorded damage without naming the copy. Such damage counts until the next backup.
   return makesSets && damage.backupAtMs === (backupStatus?.madeAtMs ?? 0) ? damage.text : undefined;
 }
 

@@ -12,8 +12,8 @@ import { some, timeText } from "./common.ts";
 import { serviceSpecJson } from "./service-spec.ts";
 
 /**
- * A record without what may contain passwords: its files, and the specs of removed services.
- * @param mayReadFiles whether it has their digests, against which one could test guesses of a password
+ * A stack's record without what may contain passwords: its files, and the specs of removed services.
+ * @param mayReadFiles whether to include the files' digests, against which one could test guesses of a password
  */
 export function stackSummaryJson(
   { id, meta, spec, releases }: Stack,
@@ -21,7 +21,7 @@ export function stackSummaryJson(
 ): StackRecord {
   const { isCompose, services, volumes, notices, folders } = spec ?? make("StackSpec");
   const good = releases.findLast(({ state }) => state === "done" || state === "unknown");
-  // A later release that is unfinished or has failed may have replaced its tasks.
+  // `good` is not serving if a later release is unfinished or has failed, since that may have replaced its tasks.
   const isServing = good === releases.findLast(({ state }) => state !== "rolled-back");
   return {
     Name: id,

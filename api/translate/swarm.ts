@@ -5,7 +5,7 @@ import { OverlayEncryption, type Cluster, type RootCa } from "../../proto/genera
 import { base64, metaJson, type Docker } from "./common.ts";
 import { swarmSpecJson } from "./swarm-spec.ts";
 
-/** The latest root. Parsing it takes longer than the rest of a request. */
+/** Caches the issuer of the latest root certificate. Parsing it takes longer than the rest of a request. */
 let parsed: { readonly pem: string; readonly issuer: ReturnType<typeof issuerNamesOf> } | undefined;
 
 /**
