@@ -25,7 +25,10 @@ export async function certifySelf(
   return { roots: rootCa ? trustedRoots(rootCa) : "", certificate, key };
 }
 
-/** Makes a key and a certificate for the access port. The chain ends with the root, which clients compare with their pin. */
+/**
+ * Makes a key and a certificate for the access port, where managers serve the API over TLS. The chain ends with the
+ * root, which clients compare with the pin in their token.
+ */
 export async function certifyServer(
   { caCert, caKey }: RootCa,
   hosts: readonly string[],

@@ -230,7 +230,7 @@ export class KeyStore {
     try {
       return leaf.checkPrivateKey(createPrivateKey(key));
     } catch {
-      // An unreadable certificate is treated like a foreign one: load() reports which file is unusable.
+      // An unreadable key is treated like one that does not match: load() reports which file is unusable.
       return false;
     }
   }

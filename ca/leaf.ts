@@ -28,7 +28,10 @@ export interface LeafSubject {
   readonly clusterId: string;
 }
 
-/** The subject of the certificate of the access port, or of a site. It is no node's identity, and cannot authenticate a client. */
+/**
+ * The subject of a server certificate: for the managers' access port, or for a site of the HTTPS proxy. It is no node's
+ * identity, and cannot authenticate a client.
+ */
 interface ServerSubject {
   /** DNS names and IP addresses. */
   readonly hosts: readonly string[];

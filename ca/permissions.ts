@@ -13,7 +13,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
 
   // The state of a manager's log and disk. Also available without a leader.
   "/skep.v1.Managers/Report": "manager",
-  // Replaces a lost quorum. A manager could do the same with its own state.
+  // Starts a new cluster after a lost quorum. That gives a manager no new power: it could do so with its own state.
   "/skep.v1.Managers/BeginAnew": "manager",
 
   // Contains the whole state of the cluster, including secrets: managers only.

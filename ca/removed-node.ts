@@ -23,7 +23,10 @@ export function isRemovedNodeError(error: unknown): boolean {
 /** Key of `details` for a node of which the leader has no record. */
 const UNKNOWN = "unknown-node";
 
-/** For a node with a valid certificate. Its tasks go on, because the restore of a later state may bring its record back. */
+/**
+ * For a node that has a valid certificate but no record. Its tasks go on, because restoring a later backup of the state
+ * may bring the record back.
+ */
 export function unknownNodeError(nodeId: string): SwarmError {
   const text = `node ${nodeId} ${NOT_A_MEMBER}, whose state may have been restored from before it joined. ${REJOIN}`;
   return new SwarmError("not-found", text, { details: { [UNKNOWN]: nodeId } });

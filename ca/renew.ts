@@ -210,7 +210,8 @@ export class CertificateRenewal {
   async #renew(order: Order, signal: AbortSignal): Promise<CertifiedRole> {
     const { tls, keys } = this.#modules;
     const own = this.#invalidity === null ? null : await this.#certifySelf();
-    // The other managers must know this certificate too, so that they can refuse it when the node is removed.
+    // After certifying itself, the node also renews through the leader. The other managers must know its certificate,
+    // so that they can refuse it when the node is removed.
     if (own) this.#order = { forced: true, role: null };
     const material = own ?? (await this.#requestFromAny(signal));
     const { role } = parseIdentity(material.certificate);
@@ -222,7 +223,10 @@ export class CertificateRenewal {
     return role;
   }
 
-  /** Null also if the node's own certificate would not help, because the root is not valid yet. */
+  /**
+   * A certificate that the node issues to itself. Null if it cannot, or if the root is not valid yet, so that it would
+   * not help.
+   */
   async #certifySelf(): Promise<TlsMaterial | null> {
     const own = await this.#modules.certifySelf?.();
     return own && unusableBecause(own, this.#modules.clock.now()) === null ? own : null;
@@ -248,8 +252,8 @@ export class CertificateRenewal {
     const request = await createCsr(await keys.nextKey());
     const { csr } = request;
     const { nodeId } = parseIdentity(tls.material.certificate);
-    // A manager may consider the certificate expired before this machine's clock does. It may also have certified
-    // the next key already, in an answer that was lost.
+    // Prove possession of both keys. A manager may consider the certificate expired before this machine's clock does,
+    // and may have certified the next key already, in an answer that was lost.
     const proofs = [tls.material.key, request.key].map((key) => proveRenewal(nodeId, csr, key));
     const order = make("IssueNodeCertificateRequest", { csr, nodeId, proofs });
     await api.issueNodeCertificate(order, anonymousCall(signal));

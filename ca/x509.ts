@@ -58,7 +58,10 @@ function keyId(publicKey: Buffer): Buffer {
   return createHash("sha1").update(key.content.subarray(1)).digest();
 }
 
-/** The identifier that `ca` states for its key, if any. It need not be the SHA-1, and OpenSSL accepts no other. */
+/**
+ * The key identifier that `ca` states, or else the SHA-1 of its key. The stated one need not be the SHA-1, and OpenSSL
+ * accepts only the stated one.
+ */
 function caKeyId(ca: X509Certificate): Buffer {
   const body = fieldsOf(fieldsOf(ca.raw)[0]?.whole ?? ca.raw);
   const list = body.find(({ tag }) => tag === TAG.explicit + EXTENSIONS)?.content ?? sequence();
