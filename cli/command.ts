@@ -93,7 +93,10 @@ export class SwarmCommand extends Command {
     return super.addOption(option);
   }
 
-  /** Declares that the command changes nothing. Any other command refuses a service's name that has two meanings. */
+  /**
+   * Declares that the command changes nothing. If a name means both a service of the project in this folder and another
+   * service, such a command only warns, while any other refuses the name.
+   */
   readOnly(): this {
     this.isReadOnly = true;
     return this;
@@ -136,7 +139,8 @@ export class SwarmCommand extends Command {
     const load = this.#load;
     this.#load = undefined;
     await load?.(this);
-    // Commander gives each `--no-x` without an `--x` its default before the hook that loads them.
+    // Commander sets the default of each `--no-x` without an `--x` before the hook that loads the flags. So set it
+    // here.
     for (const option of load ? this.options.filter(({ negate }) => negate) : []) {
       const key = option.attributeName();
       const isAlone = !this.options.some((one) => !one.negate && one.attributeName() === key);

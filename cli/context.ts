@@ -74,7 +74,10 @@ export interface Context {
     signal: AbortSignal,
   ) => Promise<BackupSummary>;
   readonly terminal: Terminal;
-  /** Whether the steps of stopping and starting are left out. @default false */
+  /**
+   * Whether the steps of stopping and starting services are not printed.
+   * @default false
+   */
   readonly isQuiet?: boolean;
   /** The root directory of the machine that `install` sets up. */
   readonly machineRoot: string;

@@ -14,7 +14,7 @@ const TERM_COLUMNS_MAX = 36;
 
 type Row = readonly [term: string, description: string];
 
-/** Whether a command only groups others is known before those are loaded. */
+/** `isGroup` tells whether a command only groups others, and is known before those are loaded. */
 interface HelpedCommand extends Command {
   readonly isGroup: boolean;
 }

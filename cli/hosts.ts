@@ -112,8 +112,8 @@ export async function nodeAccessOf(
 }
 
 /**
- * The swarmd that the command is meant for. A user without one reaches root's through sudo, like every other host: if the
- * whole command ran under sudo, ssh would not have the user's keys.
+ * The swarmd that the command is meant for. A user without their own swarmd reaches root's through sudo, as on every
+ * other host. Running the whole command under sudo would not do, because ssh would not have the user's keys.
  */
 export async function swarmdOf(command: SwarmCommand, context: Context): Promise<Api> {
   const api = await apiOf(command, context);

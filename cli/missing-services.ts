@@ -10,7 +10,10 @@ import type { Context } from "./context.ts";
 /** The names that may have made a command fail, each with the client that has sent it. */
 export type MissingServices = Map<string, Api>;
 
-/** A context whose clients add to `missing`. They look nothing up, because many commands go on without the service. */
+/**
+ * A context whose clients add to `missing`. They look up no suggestions yet, because many commands go on without the
+ * service.
+ */
 export function notingMissing(context: Context, missing: MissingServices): Context {
   const connect: Context["connect"] = async (...args) => {
     const api = await context.connect(...args);
@@ -20,7 +23,8 @@ export function notingMissing(context: Context, missing: MissingServices): Conte
       throw error;
     };
     const upgrade: Api["upgrade"] = (call) => {
-      // An operation, such as a backup, reports its errors later and without a reason.
+      // An operation, such as a backup, reports its errors later and without a machine-readable reason. So note its
+      // service in any case.
       const [, name] = /^\/skep\/v1\/services\/([^/]+)/.exec(call.path) ?? [];
       if (name) missing.set(name, api);
       return api.upgrade(call);

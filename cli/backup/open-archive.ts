@@ -23,7 +23,7 @@ async function* gunzipped(
   file: string,
 ): AsyncIterable<Uint8Array> {
   try {
-    // Its errors are thrown by the loop.
+    // The callback ignores errors, because iterating over the stream throws them too.
     yield* pipeline(Readable.from(chunks), createGunzip({ chunkSize: 1 << 18 }), () => {});
   } catch (cause) {
     if (isSwarmError(cause)) throw cause;

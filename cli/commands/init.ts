@@ -55,7 +55,8 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
     );
   const node = await send(api, "GET /nodes/:id", { id: nodeId });
   const cluster = await send(api, "GET /swarm");
-  // A forced new cluster keeps autolock: the API cannot tell `false` from a request that does not name the setting.
+  // A forced new cluster keeps autolock, because the API cannot tell `false` from an absent setting. So switch it off
+  // here.
   if (flags.autolock === false && cluster.Spec.EncryptionConfig?.AutoLockManagers)
     await updateSwarm(api, (spec) => applySwarmFlags(spec, { autolock: false }), context);
   await printFirstToken(api, node, context);

@@ -92,7 +92,7 @@ export function addInstall(command: SwarmCommand, context: Context): void {
         await runner(options, modules)(["systemctl", "try-restart", UNIT]);
         await dropEnginePath(options, modules);
       }
-      // The script of a .deb or .rpm runs while the package manager holds its lock.
+      // Install no packages from the script of a .deb or .rpm, which runs while the package manager holds its lock.
       if (options.isLive)
         await bringWireguard(!options.isDryRun && !upgrade && source !== DEB_BUNDLE, context);
       if (options.isLive && !options.isDryRun) await waitForSwarmd(modules, context);
@@ -143,7 +143,7 @@ function filesFor(
   return isArchive(source) ? [...files, ...commandFiles()] : files;
 }
 
-/** Whether `source` is the bundle of a .tar.gz, or the installed copy of one. */
+/** Whether `source` is the bundle (Skep with its own Node.js) of a .tar.gz, or the installed copy of one. */
 function isArchive(source: string): boolean {
   return isBundle(source) && source !== DEB_BUNDLE;
 }

@@ -42,7 +42,10 @@ interface Invite {
   readonly flags: Flags;
 }
 
-/** A folder may also have been deployed under other names, so a person has to see which project it stands for. */
+/**
+ * The project of `--project`, or else that of this folder. A folder may also have been deployed under other names, so
+ * the latter needs a user who confirms the plan, and is not used with `--yes`.
+ */
 async function projectOf({ project, yes }: Flags, context: Context): Promise<string> {
   if (project) return project;
   if (project === undefined && !yes && (await mayBeInProject(context)))
@@ -83,7 +86,7 @@ function planText(invite: Invite): string {
   );
 }
 
-/** One manager is enough to log in. */
+/** Throws only if the access port works on no manager, because one is enough to log in. */
 function mustServe({ Managers, Warnings = [] }: AccessPort, { err }: Context): void {
   for (const warning of Warnings) err.write(`WARNING: ${printable(warning)}\n`);
   const errors = Managers.flatMap(({ Error: error }) => error ?? []);

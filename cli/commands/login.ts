@@ -62,7 +62,7 @@ function currentLogin({ swarmContext }: ConnectionFlags, context: Context): stri
 
 /** The server of a login, or the address of `-H` if the managers have moved. */
 function loginEndpoint(name: string, flags: ConnectionFlags, context: Context): Endpoint {
-  // Without the login's own team, which the user may have left.
+  // Ignore the default team that the last login chose (`login.team`), because the user may have left it since.
   const swarmTeam =
     flags.swarmTeam ?? (context.env["SWARM_TEAM"] || savedAs(name, context)?.team) ?? "";
   const saved = endpointOf(
@@ -89,7 +89,7 @@ async function readInvitation(file: string | undefined, context: Context): Promi
   );
 }
 
-/** An invitation works once, so what would keep its login from being saved is refused before it is sent. */
+/** An invitation works only once. So check before it is sent that the resulting login can be saved. */
 function checkSavable(name: string | undefined, context: Context): void {
   const { configDir } = context;
   if (name !== undefined) {
@@ -111,7 +111,10 @@ function defaultName({ Name, ClusterID }: Login): string {
   return `${/[a-z\d][\w.-]{0,31}/i.exec(Name)?.[0] ?? "user"}-${ClusterID.slice(0, 6)}`;
 }
 
-/** The team that the server would choose now, or the `earlier` one among equals. It is saved so that joining another breaks no command. */
+/**
+ * The team that the server would choose now; if several are equally good, the `earlier` one. It is saved so that the
+ * user's commands still work after they join another team.
+ */
 function defaultTeam({ Grants }: Login, earlier: string | undefined): string | undefined {
   const writers = Grants.filter(({ Role }) => Role !== "viewer");
   const teams = new Set((writers.length > 0 ? writers : Grants).map(({ Team }) => Team));
@@ -126,7 +129,7 @@ async function save(
   context: Context,
 ): Promise<void> {
   const { configDir, env, out, err, signal } = context;
-  // The default name comes from the server.
+  // Check again, because the default name is known only from the server's reply.
   checkSavable(name, context);
   const old = savedAs(name, context);
   const token = path.join(folderOf(name, context), "token");

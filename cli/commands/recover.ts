@@ -65,7 +65,7 @@ async function runRecover(
   if (replaced !== undefined) context.out.write(undoAdvice(replaced));
   context.out.write(unreachableText(plan, nameOf));
   const silent = Managers.filter(({ Report }) => !Report).map(({ NodeID }) => NodeID);
-  // The recovery has succeeded, whatever happens to this question.
+  // The recovery has succeeded, so a failure to describe the outage must not fail the command.
   const outage = await outageText(api, silent, nameOf).catch(onCode(""));
   context.out.write(`${outage}\nNext: swarm status\n`);
 }

@@ -40,7 +40,7 @@ export function addRestore(command: SwarmCommand, context: Context): void {
     );
 }
 
-/** These are the errors of a user who gives a service's name, and expects its data back. */
+/** Adds advice to the errors that a user gets who passes a service's name here, and expects its data back. */
 function nameServiceRestore(cause: unknown): never {
   if (!isSwarmError(cause)) throw cause;
   if (cause.code !== "not-found" && !hasReason(cause, "already-member")) throw cause;

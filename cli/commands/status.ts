@@ -16,7 +16,7 @@ import { exitBy } from "../doctor/findings-output.ts";
 import { overviewText, projectText } from "../render/status-text.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 
-/** The server has just answered the doctor, so a list that takes longer hangs. */
+/** Time limit for each list. The server has just answered the health check, so a list that takes longer hangs. */
 const READ_LIMIT_MS = 20_000;
 
 /** `swarm status [PROJECT]`: the projects, the nodes, and what needs attention. */

@@ -43,7 +43,10 @@ async function retentionNotice(api: Api, spec: SwarmSpec, before: SwarmSpec): Pr
   return names.length > 0 ? `Warning: of the backups of ${names.join(", ")}, ${notice}\n` : "";
 }
 
-/** The managers refuse a switch that a node's own firewall would block, but cannot see firewalls between the nodes. */
+/**
+ * Names the port that a switch of overlay encryption needs. The managers refuse a switch that a node's own firewall
+ * would block, but cannot see firewalls between the nodes.
+ */
 async function encryptionNotice(api: Api, wanted: string | undefined): Promise<string> {
   if (wanted === undefined) return "";
   const { OverlayEncryption, Cluster } = (await send(api, "GET /info")).Swarm;

@@ -60,7 +60,9 @@ export function isAborting(flags: AttachFlags): boolean {
   return Boolean(flags.abortOnContainerExit || flags.abortOnContainerFailure || flags.exitCodeFrom);
 }
 
-/** Begins before the deployment, so that it knows what had ended earlier. */
+/**
+ * Follows the services of an attached `up`. `begin` runs before the deployment, to note which tasks had ended earlier.
+ */
 export class Attachment {
   readonly #project: Project;
   readonly #services: readonly ProjectService[];
@@ -119,7 +121,8 @@ export class Attachment {
       { ...this.#logs, follow, earlier: this.#earlier },
       this.#context,
     ).catch((error: unknown) => {
-      // The status is that of the deployment, which has succeeded. A quiet exit has said which lines are missing.
+      // The exit status is that of the deployment, which has succeeded. A `QuietExit` means that the log has already
+      // said which lines are missing.
       if (error instanceof QuietExit) return;
       if (signal.aborted || !isSwarmError(error)) throw error;
       err.write(`Warning: the logs cannot be shown: ${printable(error.message)}\n`);
@@ -144,7 +147,8 @@ export class Attachment {
     scope.run((signal) =>
       printProjectLogs(this.#project, this.#shown, logs, this.#context, signal).catch(
         (error: unknown) => {
-          // It has said that lines are missing. The status is that of the container.
+          // A `QuietExit` means that the log has already said that lines are missing. The exit status is the
+          // container's.
           if (!(error instanceof QuietExit)) throw error;
         },
       ),

@@ -116,7 +116,9 @@ function factsOf(container: string, deployed: Service, history: readonly Task[])
   };
 }
 
-/** A replacement that was called off says nothing about how its replica has ended. */
+/**
+ * Whether a replacement task was shut down before it got a container. It says nothing about how its replica has ended.
+ */
 const wasCalledOff = ({ Status }: Task): boolean =>
   Status.State === "shutdown" && !Status.ContainerStatus;
 
@@ -130,7 +132,7 @@ export function exitCodeIn(task: Task, container: string, deployed: Service): nu
 /** The tasks of each replica, the oldest first. Replicas that were scaled away are left out once they have ended. */
 function replicasOf(deployed: Service, all: readonly Task[]): ReadonlyMap<number, readonly Task[]> {
   const own = all.filter(({ ServiceID }) => ServiceID === deployed.ID);
-  // If a rollback has skipped a job's run, an earlier one stands for it.
+  // If a rollback has skipped a job's run, that run has no tasks, so the completed tasks of earlier runs are shown.
   const counts = (task: Task): boolean =>
     deployed.JobStatus?.Completions === undefined
       ? isOfThisRun(task, deployed)

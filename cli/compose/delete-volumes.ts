@@ -1,4 +1,4 @@
-/** The second half of `down --volumes` and `rm --volumes`. */
+/** Deletes the volumes for `down --volumes` and `rm --volumes`. */
 import { listVolumes, removeVolume } from "../../client/calls/inventory.ts";
 import { planVolumeRemoval, type VolumePlan } from "../../client/stack/own-volumes.ts";
 import { nameOf } from "../../contract/views/storage.ts";
@@ -16,7 +16,7 @@ import type { Project, ProjectService } from "./project.ts";
 
 const placeOf = ({ Name, Node, NodeID }: NodeVolume): string => `${Name} on ${Node ?? NodeID}`;
 
-/** Whether only the record of the copy is left. */
+/** Whether the volume or its node is gone, so that only the swarm's record of it is left. */
 const isGone = ({ DeletedAt, Trouble }: NodeVolume): boolean =>
   Boolean(DeletedAt) || Trouble === "node-removed";
 

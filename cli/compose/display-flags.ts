@@ -39,7 +39,8 @@ const HAS_PROGRESS = /^(?:up|create|build|pull|down|rm|start|stop|restart|kill)$
 /** The context in which a command of `swarm compose` follows `--ansi` and `--progress`. */
 export function displayContext(command: SwarmCommand, context: Context): Context {
   const { ansi, progress } = command.parent?.opts<{ ansi?: string; progress?: string }>() ?? {};
-  // These decide by the real terminal whether their command gets one, which would change its bytes.
+  // `exec` and `run` give their command a TTY only if the real output is one. Faking that would change the output's
+  // bytes.
   if (["exec", "run"].includes(command.name())) return context;
   const hasProgress = HAS_PROGRESS.test(command.name());
   const style = hasProgress ? progress : undefined;

@@ -46,7 +46,7 @@ const POLL_MS = 500;
 const IDLE_POLLS = 2;
 /** How far this machine's clock may be ahead of a node's. */
 const SKEW_MS = 15 * 60_000;
-/** The past is sorted by time in parts of this size. */
+/** The existing log is sorted by time in parts of this many characters. */
 const SORTED_CHARS_MAX = 32 << 20;
 const MS_PER_S = 1000;
 const COLOURS = [36, 33, 32, 35, 34];
@@ -90,7 +90,7 @@ class ProjectLog {
 
   async run(): Promise<void> {
     const { follow, expectsTasks, earlier } = this.#options;
-    // Tasks may come and go while the past is read.
+    // Ask this first, because tasks may come and go while the existing log is read.
     const isExpecting = expectsTasks?.();
     const recentMs = Math.max(this.#sinceMs, this.#context.clock.now() - SKEW_MS);
     const containers = await this.#containers();
@@ -106,7 +106,10 @@ class ProjectLog {
       await this.#follow(containers, ended, recentMs);
   }
 
-  /** A line for each exit that no earlier call has seen. Tasks tell them, since a replica may run again by the next look. */
+  /**
+   * A line for each exit that no earlier call has seen. Exits are read from the tasks rather than the containers'
+   * states, since a replica may be running again by the next poll.
+   */
   #newExits(containers: readonly ProjectContainer[], tasks: readonly Task[]): string {
     let lines = "";
     for (const one of containers) {
@@ -139,10 +142,13 @@ class ProjectLog {
     return tasks;
   }
 
-  /** The nodes send their tasks' lines in any order, but the runs of one replica have one name. */
+  /**
+   * Prints the existing log, sorted by time: the nodes send their tasks' lines in any order, but successive tasks of
+   * one replica are printed under one name.
+   */
   async #printPast(services: readonly Service[]): Promise<void> {
     const { tail } = this.#options;
-    // Even if none is shown, the last line tells where the past ends.
+    // With `--tail 0`, still read one line: it tells where the existing log ends.
     const query = { since: secondsOf(this.#sinceMs), tail: tail === "0" ? "1" : tail };
     let held: Shown[] = [];
     let chars = 0;
@@ -170,7 +176,7 @@ class ProjectLog {
     }
   }
 
-  /** @param ended the tasks whose logs the past has covered */
+  /** @param ended the tasks that had ended before the existing log was read, and so have no new lines */
   async #follow(
     first: readonly ProjectContainer[],
     ended: ReadonlySet<string>,
@@ -200,7 +206,7 @@ class ProjectLog {
           );
         }
         await sleep(clock, POLL_MS, scope.signal);
-        // One round late, so that they come after the last lines.
+        // Print exits one poll late, so that they come after the containers' last lines.
         out.write(exits);
         containers = await this.#containers();
         exits = this.#newExits(containers, await this.#readTasks(deployedOf(containers)));
@@ -212,7 +218,8 @@ class ProjectLog {
     } finally {
       await scope.close();
     }
-    // A followed log has no end, so only another reading shows that no line was still on its way.
+    // A followed log never ends by itself. So read once more without following, to get the lines that were still on
+    // their way.
     for (const service of deployedOf(containers)) await printNew(service, undefined, signal);
     out.write(exits);
   }

@@ -117,7 +117,8 @@ export async function prepareRun(
 ): Promise<{ readonly spec: ServiceSpec; readonly volumes: readonly RecordedVolume[] }> {
   const only = { project, services: [service] };
   const { api, stack } = await openProjectStack(command, { building, only }, context);
-  // A renamed service finds the data of its former self, which only a deployment removes.
+  // A renamed service uses the data from under its former name. Let the plan assume that the former service is removed,
+  // although only a real deployment removes it.
   const options = {
     ...answersIn({ data }),
     handsOverRenamed: true,

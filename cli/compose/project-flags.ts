@@ -28,7 +28,10 @@ function projectOptions(): readonly Option[] {
   ];
 }
 
-/** For `swarm compose`, and for a short form, which has no place for them before its name. Call it after adding the command's own flags. */
+/**
+ * Adds the flags to `swarm compose`, or to a short form such as `swarm up`, which has no place for them before its
+ * name. Call it after adding the command's own flags.
+ */
 export function addProjectFlags(command: SwarmCommand): SwarmCommand {
   for (const option of projectOptions()) {
     const { short, long, flags } = option;
@@ -40,7 +43,7 @@ export function addProjectFlags(command: SwarmCommand): SwarmCommand {
   return command;
 }
 
-/** Reads them from `swarm compose`, or from the short form itself. */
+/** Reads the project's flags from `swarm compose`, or from a short form such as `swarm up` itself. */
 export function projectSourceOf(command: Command): ProjectSource {
   const holder = command.parent?.name() === "compose" ? command.parent : command;
   const { file, projectName = "", projectDirectory, profile, envFile } = holder.opts<Flags>();

@@ -111,7 +111,8 @@ export async function openProject(
       isOrphan: false,
     };
   });
-  // The commands that require the files deploy them, and have their own check.
+  // Check whether this folder was deployed under another project name. The commands that require the files deploy them,
+  // and have their own check.
   if (outline && live.length === 0 && source.name === "" && files === "optional") {
     const folder = folderAt(resolve(outline.directory), name, identityOf);
     const services = [...new Set(written.map((one) => one.name))].map((Name) => ({ Name }));

@@ -1,6 +1,6 @@
 import type { Context } from "../context.ts";
 
-/** The end of the progress says why a command has failed. */
+/** How much of the end of the progress output is kept. That part says why a command has failed. */
 const HELD_CHARS_MAX = 1 << 16;
 
 /** With `quiet`, holds back the output that has the progress, and prints its end only before a question or if `work` fails. */

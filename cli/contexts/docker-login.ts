@@ -12,7 +12,7 @@ import type { Context } from "../context.ts";
 import { dockerFolders } from "./docker-context.ts";
 import { storeFile } from "./write-context.ts";
 
-/** Marks a context as that of a login. No other is replaced or removed. */
+/** The description that marks a docker context as made by this login. No other context is replaced or removed. */
 const descriptionOf = (login: string): string => `swarm login ${login}`;
 
 /** The name of the context for each team; a role in the whole swarm has one too. */

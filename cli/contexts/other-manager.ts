@@ -10,7 +10,10 @@ import { isSwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { nodeAccessOf, type LoginFlags } from "../hosts.ts";
 
-/** A login tries the other addresses that it knows, and everything else tries SSH. */
+/**
+ * The endpoints to try: for a TCP connection, the addresses that its login knows; otherwise the other managers, over
+ * SSH.
+ */
 async function candidates(
   api: Api,
   { others, nodes }: { readonly others: readonly Node[]; readonly nodes: readonly Node[] },

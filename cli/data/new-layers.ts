@@ -20,15 +20,27 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { BRIEF, runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
 import { PushReceiver, type Blob } from "./push-receiver.ts";
 
-/** The classic store remembers the layers that it has pushed by the registry's address, so that must not change. */
+/**
+ * The port of the temporary registry. Docker's classic image store remembers the layers that it has pushed by the
+ * registry's address, so the port must not change.
+ */
 const PORT = 23_779;
-/** An engine in a virtual machine or on another host has a loopback interface of its own. It is usually refused at once. */
+/**
+ * How long the engine has to connect. One in a virtual machine or on another host has its own loopback interface, so it
+ * cannot; its connection is usually refused at once.
+ */
 const CONTACT_MAX_MS = 3_000;
-/** An engine may count an image's compressed size, and its files have headers. */
+/**
+ * Limits what is received to this multiple of the image's size. An engine may report the compressed size, and the
+ * layers' tar files have headers.
+ */
 const BYTES_PER_IMAGE_BYTE_MAX = 3;
 
 export interface Wish {
-  /** As the engine has it. The image must have a tag, because the last one takes the image along when it is removed. */
+  /**
+   * The image's ID in the engine. The image must already have a tag: otherwise removing the temporary tag would delete
+   * it.
+   */
   readonly id: string;
   readonly sizeBytes: number;
   readonly layerCount: number;
@@ -120,7 +132,7 @@ async function receive(
     if (code !== 0)
       throw failedPrecondition(`docker push failed: ${messages() || `exit code ${code}`}`);
   };
-  // Whoever has the port has the tag too.
+  // Listen first: the port also acts as a lock, so that only one process at a time uses the tag.
   await once(server.listen(port, "127.0.0.1"), "listening");
   try {
     await runProgram(["docker", "image", "tag", wish.id, tag], { env, signal });

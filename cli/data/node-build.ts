@@ -22,8 +22,9 @@ const FILE_FLAG = "--file=";
 /** Options that name something on this machine, which the node does not have. */
 const LOCAL_OPTION = /^--(?:ssh=|builder=|cache-(?:from|to)=.*type=local)/;
 /**
- * Also one inside the main context. It has an ignore file of its own, and docker takes it only as a directory, so the node
- * would have to unpack a client's archive as root.
+ * An additional build context on this machine. A node cannot get one, even if it lies inside the main context: it has
+ * its own ignore file, and docker takes it only as a directory, so the node would have to unpack a client's archive as
+ * root.
  */
 const LOCAL_CONTEXT = /^([^=]*)=((?:\/|oci-layout:).*)/s;
 

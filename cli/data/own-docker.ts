@@ -9,7 +9,7 @@ import type { Context, Output } from "../context.ts";
 import { printable } from "../render/printable.ts";
 import { newLayers } from "./new-layers.ts";
 
-/** A smaller image is saved sooner than it is pushed. */
+/** Up to this size, `docker save` of the whole image is faster than having the engine push only the new layers. */
 const SAVED_BYTES_MAX = 32 << 20;
 
 interface Inspected {
@@ -31,7 +31,8 @@ export interface OwnEngine {
 export async function ownEngine({ env, signal }: Context): Promise<OwnEngine | undefined> {
   const ran = await tryProgram(["docker", "version"], { env, signal }).catch(() => undefined);
   if (ran?.code !== 0) return undefined;
-  // The client's comes first. A template would fail with Podman, which has no server.
+  // Take the last `OS/Arch`, since the client's comes first. A `--format` template would fail with Podman, which has no
+  // server.
   const architecture = [...ran.out.matchAll(/OS\/Arch:\s*\w+\/(\w+)/g)].at(-1)?.[1] ?? "";
   return { architecture, contextName: /^\s*Context:\s*(\S+)/m.exec(ran.out)?.[1] ?? "default" };
 }
@@ -44,8 +45,8 @@ export async function isSeparateBuilder(name: string, { env, signal }: Context):
 
 /**
  * The image `name` in the user's engine; undefined without that image, an engine or the command.
- * @param builtAs if this command has built it, the references of which one finds it. Only then may the engine push it,
- * which can make it look like a pulled one.
+ * @param builtAs set if this command has built the image: references, of which at least one finds it. Only then may the
+ * engine push the image to get its new layers, because a push can make it look like a pulled one.
  */
 export async function ownImage(
   name: string,

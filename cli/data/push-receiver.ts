@@ -20,7 +20,10 @@ export interface Blob {
 type Answer = readonly [status: number, headers?: OutgoingHttpHeaders];
 
 export class PushReceiver {
-  /** The digests that it asks for. The classic store also sends each layer that it has never pushed or pulled. */
+  /**
+   * The digests that the receiver asks for. Docker's classic image store also sends each layer that it has never pushed
+   * or pulled.
+   */
   readonly wanted = new Set<string>();
   /** By the digests that their sender has given. */
   readonly blobs = new Map<string, Blob>();
@@ -38,7 +41,7 @@ export class PushReceiver {
   readonly handle = (request: IncomingMessage, response: ServerResponse): void =>
     void this.#answer(request).then(
       ([status, headers]) => response.writeHead(status, headers).end(),
-      // The engine tries again after a broken connection or a status from 500 on.
+      // Fail with 403, because the engine would try again after a broken connection or a status from 500 on.
       () => response.writeHead(403, { Connection: "close" }).end(),
     );
 

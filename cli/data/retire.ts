@@ -29,15 +29,19 @@ export interface Retirement {
   readonly api: Api;
   /** What the user has seen and confirmed. */
   readonly planned: RetireFacts;
-  /** The keys of what that plan gives up. A flag does not cover what appears later. */
+  /**
+   * The keys of the obstacles that the user has waived in that plan. A flag does not waive an obstacle that appears
+   * later.
+   */
   readonly givenUp: ReadonlySet<string>;
 }
 
 const say = (text: string, { err }: Context): void => err.write(`${printable(text)}\n`);
 
 /**
- * The moves have verified their copies. What they leave behind would count as a last copy if the volume has another name on
- * its new node, or if an unrelated copy of its name is out of reach.
+ * `facts` without the old copies that the planned moves have left on the node; each move has verified its new copy. An
+ * old copy would count as the last copy of its data if the volume has another name on its new node, or if an unrelated
+ * copy of its name is out of reach.
  */
 function withoutMoved(facts: RetireFacts, planned: RetireFacts): RetireFacts {
   if (!("Moves" in facts.data)) return facts;
@@ -72,7 +76,10 @@ async function mustBeEmpty(
   throw failedPrecondition(obstacleSection(title, [...arrived, ...found]).trimEnd());
 }
 
-/** Only what was planned is moved, and only if it is still on the node: the question may have waited for long. */
+/**
+ * Only what was planned is moved, and only if it is still on the node: the user may have taken long to confirm the
+ * plan.
+ */
 async function moveData({ api, planned }: Retirement, context: Context): Promise<void> {
   const nameOf = ({ Service, Slot }: { Service: string; Slot: number }): string =>
     `${Service}.${Slot}`;
@@ -186,7 +193,7 @@ export async function retire(work: Retirement, context: Context): Promise<void> 
   const { planned } = work;
   if ("Moves" in planned.data) {
     await moveData(work, context);
-    // A drain would start a replica that has arrived meanwhile without its data.
+    // Check again: if a replica has arrived meanwhile, the drain would start it elsewhere without its data.
     await mustBeEmpty(work, context);
     await drain(work, context);
   }

@@ -12,7 +12,7 @@ import { systemSwarmdAdvice } from "../system-swarmd.ts";
 
 /** A responsive swarmd reports what it could not read within this timeout. */
 const ANSWER_LIMIT_MS = 20_000;
-/** The findings are already printed when the role is asked for. */
+/** Time limit for asking for the user's role. It is short, because the findings are already printed by then. */
 const ROLE_LIMIT_MS = 2_000;
 
 /** Says which next steps the user cannot take. Empty for an admin, and if swarmd does not tell the role. */
@@ -30,7 +30,7 @@ export async function roleNote(command: SwarmCommand, context: Context): Promise
   }
 }
 
-/** Reads the findings. A swarmd that cannot be asked is one too. */
+/** Reads the findings of the health checks. If swarmd cannot be asked, that is the only finding. */
 export async function examine(
   command: SwarmCommand,
   context: Context,

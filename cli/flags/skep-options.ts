@@ -36,7 +36,8 @@ export function optionLabels(table: OptionTable, flags: object): Labels {
     if (needs && labels[needs] === "" && !explicitRemoval) labels[label] = "";
     const value = flag && (flags as FlagValues)[new Option(`--${flag}`).attributeName()];
     if (value === undefined) continue;
-    // The swarm's zeros are sent, because `init --force-new-cluster` keeps the old value of an empty label.
+    // For a service, 0 can clear an option. For the swarm, 0 is sent as it is, because `init --force-new-cluster` keeps
+    // the old value of an empty label.
     const isDefault = value === 0 && table === SERVICE_OPTIONS && !type.parse("0");
     if (value === false || isDefault) labels[label] = "";
     else if (typeof value === "object") labels[label] = value.filter(Boolean).join(",");
@@ -58,7 +59,7 @@ export function withServiceOptions(labels: Labels | null | undefined, flags: obj
     if (Object.hasOwn(options, name) && text !== `${name}=${options[name]}`)
       throw invalid(`the label ${text} contradicts a flag: give only one of them`);
   }
-  // Secret variables are edited one by one, like the others.
+  // The label with the secret variables is edited entry by entry, like the other environment variables.
   const added = options[SECRET_ENV_LABEL];
   const kept = added === "" ? [] : entriesOf(labels?.[SECRET_ENV_LABEL]);
   const variables = editPairs(kept, entriesOf(added), envRm).join(",");

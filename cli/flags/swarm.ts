@@ -61,7 +61,8 @@ function flagLabels(flags: SwarmFlags): Labels {
   if (backupSchedule !== SCHEDULE_WORDS.off && backupSchedule !== SCHEDULE_WORDS.default)
     return optionLabels(SWARM_OPTIONS, flags);
   const cleared = optionLabels(SWARM_OPTIONS, { ...flags, backupSchedule: "" });
-  // A manager of 0.6.0 knows neither word. An empty schedule ends its backups too.
+  // Send `off` as an empty schedule: a manager of 0.6.0 knows neither `off` nor `default`, but an empty one ends its
+  // backups too.
   if (backupSchedule === SCHEDULE_WORDS.off) return cleared;
   return { ...cleared, [SWARM_SCHEDULE_LABEL]: backupSchedule };
 }

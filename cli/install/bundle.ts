@@ -80,7 +80,7 @@ export function movePrograms(bundle: string): void {
   const bin = path.join(libexecOf(bundle), BUNDLE_BIN);
   for (const directory of [path.dirname(libexecOf(bundle)), libexecOf(bundle), bin])
     if (fs.mkdirSync(directory, { recursive: true })) fs.chmodSync(directory, 0o755);
-  // The commands look for these beside their own directory.
+  // The commands look for `dist` and the Node.js runtime beside their own directory.
   for (const name of ["dist", path.dirname(BUNDLE_NODE)]) {
     const link = path.join(libexecOf(bundle), name);
     if (!fs.lstatSync(link, { throwIfNoEntry: false }))
@@ -89,7 +89,8 @@ export function movePrograms(bundle: string): void {
   for (const name of [BUNDLE_NODE, ...COMMANDS.map((command) => `${BUNDLE_BIN}/${command}`)]) {
     const old = path.join(bundle, name);
     const program = path.join(bin, path.basename(name));
-    // A moved file would keep its label, and a running one cannot be overwritten.
+    // Copy, because a moved file would keep its SELinux label. Then rename, because a running program cannot be
+    // overwritten.
     fs.copyFileSync(old, `${program}.new`);
     syncPathSync(`${program}.new`);
     fs.renameSync(`${program}.new`, program);

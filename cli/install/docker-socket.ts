@@ -87,7 +87,8 @@ export async function takeDockerSocket(
   if (written.length > 0 && !options.isDryRun) await made.write(written);
   if (written.length > 0 || !isTaken) await run(["systemctl", "daemon-reload"]);
   if (isTaken) return run(["systemctl", "try-restart", RELAY_SERVICE]);
-  // Until its restart swarmd uses Docker's socket, where it would meet itself.
+  // Restart swarmd first. Until then it reaches the engine at Docker's socket, which the relay would lead back to
+  // swarmd.
   await run(["systemctl", "try-restart", UNIT]);
   await run(["systemctl", "enable", "--now", RELAY_SOCKET]);
   if (options.isLive)

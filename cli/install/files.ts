@@ -156,7 +156,10 @@ function unitFor({ unit, swarmd, nodeDir }: Machine): string {
   );
 }
 
-/** The same for a unit that runs `program` of the package. In an argument, `$` begins a variable. */
+/**
+ * A unit in `contrib/` that runs `program` of the package, for the package's place on this machine. In an argument, `$`
+ * begins a variable.
+ */
 function helperUnit(
   unit: string,
   program: string,
@@ -181,8 +184,8 @@ export function groupIn(dropIn: string): string | undefined {
 }
 
 /**
- * The file may be the socket of a killed swarmd, which the new one replaces, so the command waits until the kernel lists a
- * socket with this path. In a unit, `$$` is a dollar sign.
+ * The drop-in that gives the socket to `group`. The socket file may be left from a killed swarmd, and the new one
+ * replaces it, so the command waits until the kernel lists a socket with this path. In a unit, `$$` is a dollar sign.
  */
 function socketFor(group: string): string {
   const isBound = `grep -q " ${SYSTEM_SOCKET}$$" /proc/net/unix`;

@@ -31,7 +31,7 @@ export interface MachineModules extends Pick<Context, "runTool"> {
   readonly releaseEngine: (isDryRun: boolean) => Promise<void>;
 }
 
-/** Applies the limits of our file alone. Others of the machine may have been changed on purpose since its start. */
+/** Applies only the sysctls of Skep's own file. Others may have been changed on purpose since the machine started. */
 const APPLY_SYSCTLS = [
   "/lib/systemd/systemd-sysctl",
   "--prefix=/fs/inotify/max_user_instances",
@@ -40,10 +40,15 @@ const APPLY_SYSCTLS = [
   "--prefix=/net/netfilter/nf_conntrack_max",
 ];
 
-/** Its limits exist only once it is loaded. A machine that is a container can neither load it nor set them. */
+/**
+ * The limits of nf_conntrack exist only once the module is loaded. A machine that is a container can neither load it
+ * nor set them, so a failure is ignored.
+ */
 const LOAD_CONNTRACK = ["sh", "-c", "modprobe nf_conntrack 2>/dev/null || true"];
 
-/** The network namespace and the socket that the units in `contrib/` name. */
+/**
+ * The network namespace of the overlays, and the socket of their network driver, as the units in `contrib/` name them.
+ */
 const FABRIC_NAMESPACE = "skep";
 const DRIVER_SOCKET = "/run/docker/plugins/skep.sock";
 
@@ -173,7 +178,10 @@ function keepingFabric(step: FileStep): FileStep {
   return { ...step, action: "keep", reason: `your ${UNIT} may need it` };
 }
 
-/** The driver runs only while overlays are in use, and the engine needs it to stop the containers on them. */
+/**
+ * Stops skep-fabric, the network driver of the overlays. It runs only while overlays are in use, and the engine needs
+ * it to stop the containers on them.
+ */
 async function stopFabric(
   run: Run,
   options: UninstallOptions,

@@ -87,7 +87,7 @@ export class MadeFiles {
 
   async #save(files: Made): Promise<void> {
     this.#record = { ...this.#record, files };
-    // Before the text is made, because it names the directories.
+    // Make the directory before serializing the record, which lists the directories that were made.
     this.#makeDirectory(path.dirname(RECORD));
     await this.#put(RECORD, `${JSON.stringify(this.#record, null, 2)}\n`);
   }

@@ -6,7 +6,7 @@ import { readMounts } from "../../lib/mount-table.ts";
 export function mountsBelow(directory: string): readonly string[] {
   if (!lstatSync(directory).isDirectory()) return [];
   const real = realpathSync(directory);
-  // A bind mount cannot be told by its device number.
+  // Read the mount table, because a bind mount cannot be told by its device number.
   const below = [...new Set(readMounts().map(({ point }) => point))].filter((point) =>
     isBelow(point, real),
   );

@@ -21,7 +21,7 @@ export function openLogNames(api: Api, flags: LogNameFlags, slotDigits: number):
   const known = new Map<string, Promise<string>>();
   const nameOf = async (line: LogLine): Promise<string> => {
     const isPlain = flags.resolve === false;
-    // Its task is one of the proxy's, which a team may not see.
+    // A line about an HTTPS request comes from a task of the proxy, which a team may not see.
     const isRequest = line.container === REQUESTS_CONTAINER;
     const [task, service, node] = await Promise.all([
       isRequest ? undefined : ifFound(send(api, "GET /tasks/:id", { id: line.taskId })),

@@ -17,7 +17,10 @@ export interface ProgressView {
   readonly lines: readonly ProgressLine[];
   /** The message of a rollback. */
   readonly note: string | undefined;
-  /** What a release in steps is doing. */
+  /**
+   * What the update is doing or waits for, if it has steps, gates or unmet dependencies; or that the service is
+   * stopped.
+   */
   readonly release?: string | undefined;
   readonly verify: string | undefined;
 }

@@ -86,7 +86,8 @@ export async function awaitService(
       if (advice.length > 0) display?.print(advice);
       return;
     }
-    // Docker's commands end with their update, too.
+    // Keep waiting while the swarm goes on trying after a time limit, but as in Docker, only until the update has
+    // ended.
     if (IsRetried && !givesUp && !service.UpdateStatus?.CompletedAt) continue;
     if (State === "failed") await fail(service, Reason);
     if (State === "unplaceable") throw new Unplaceable(Reason);
@@ -121,7 +122,7 @@ function verifyText(now: ServiceRollout, before: ServiceRollout | undefined): st
   if (State !== "running")
     return before?.WatchMs && Done < Total ? "verify: Detected task failure" : undefined;
   if (isJobSpec(service.Spec) && Total > 0) return "job complete";
-  // It waits for a user in the middle of a release.
+  // The update is paused between its steps and waits for a user, so the service has not converged.
   if (service.UpdateStatus?.State === "paused") return undefined;
   return `verify: Service ${serviceName(service)} converged`;
 }

@@ -1,4 +1,4 @@
-/** The plans of the commands that do a whole chore. */
+/** Formats the plans that commands with several steps print, such as `swarm invite` and `swarm node retire`. */
 import { obstaclesText, type Obstacle } from "../../client/hosts/prerequisites.ts";
 import { printable } from "./printable.ts";
 

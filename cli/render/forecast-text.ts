@@ -16,7 +16,9 @@ function state({ State, Message, Err, WaitsFor }: TaskVerdicts): string {
   return `${State}${Err || Message ? `: ${printable(Err || Message)}` : ""}\n${waits}`;
 }
 
-/** The API keeps the name that this filter had when it applied only to sticky volumes. */
+/**
+ * The scheduler's filter is shown as `data`. The API calls it `sticky-volumes`, although it applies to other data too.
+ */
 function filterName(filter: string): string {
   return filter === "sticky-volumes" ? "data" : filter;
 }

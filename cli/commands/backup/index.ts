@@ -103,7 +103,10 @@ function adviceOn(word: string): string {
   ].join("\n");
 }
 
-/** For the groups in which people look for the commands of `swarm backup`. By spelling, `restore` would suggest `remove`. */
+/**
+ * The error for an unknown word in a group where people look for the commands of `swarm backup`. The usual suggestion
+ * goes by spelling, and would offer `remove` for `restore`.
+ */
 export function backupAdvice(word: string, usual: string): string {
   return word.startsWith("backup") || Object.hasOwn(COMMANDS, word)
     ? `unknown command '${word}'\nBackups have their own commands. See "swarm backup --help"`

@@ -37,7 +37,10 @@ interface RestoreFlags extends RepositoryFlags, PlaceFlags, DaemonFlags, Package
   readonly snapshot?: string;
 }
 
-/** The tasks of the lost nodes wait while the new machines join. Otherwise they would all go to the first. */
+/**
+ * How long the tasks of the lost nodes wait while the new machines join. Without the wait, they would all go to the
+ * first machine.
+ */
 const NODE_GRACE = "1h";
 
 const AGAIN = "\nThe swarm is not whole yet. To continue, run the same command again.";
@@ -127,7 +130,8 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
         dockerSocket: false,
         packages: packagesOf(flags),
       };
-      // Only this part may fail so that a swarmd that was started for it is stopped again.
+      // `withDaemon` stops a swarmd that it has started if its work fails. Only a failure to restore the state should
+      // do that, so the later steps run outside it.
       const api = await withDaemon(command, flags, context, async (own) => {
         await restoreState(own, access, flags, context);
         return own;
@@ -135,7 +139,8 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
       const work = hostWorkOf(context);
       using data = dataWorkOf(api, context, {});
       const { RestoringSince = "" } = await send(api, "GET /skep/v1/offsite");
-      // The first listing settles which backups this swarm inherits. The original may still run, and make more.
+      // The first listing fixes which backups this swarm inherits from the one that it is restored from. List now,
+      // because that swarm may still run, and make more.
       await send(api, "GET /skep/v1/volume-backups", { query: {} });
       if (hosts.length > 0) {
         work.onStep("Adding nodes");
@@ -144,7 +149,7 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
       const outside = await neverCopied(api);
       if (outside.length > 0)
         work.onWarning(`No backup has these, so they are not restored: ${outside.join(", ")}`);
-      // The tasks of the lost nodes start as soon as those are replaced.
+      // Restore the images first, because the tasks of the lost nodes start as soon as those nodes are replaced.
       work.onStep("Restoring images");
       const images = await about("restoring images", restoreImages(work, data, api), AGAIN);
       const retired = await retiredNodes(api, Date.parse(RestoringSince));
@@ -156,13 +161,14 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
       );
       work.onStep("Recovering volumes");
       const volumes = await recoverVolumes(data, api);
-      // Copies resume even if data is missing, since some never had a backup. What the lost swarm has written does not expire.
+      // Resume the off-site copies even if data is missing, since some data never had a backup. The snapshots that the
+      // lost swarm has written do not expire.
       await about(
         "resuming the copies",
         operate(data, "POST /skep/v1/offsite", { body: accessBody(access) }),
         AGAIN,
       );
-      // The lost swarm ran without the volumes of retired nodes too.
+      // Ignore the volumes of nodes that were removed before the loss: the lost swarm ran without them too.
       const unplaced = await notPlaced(api, ({ NodeID }) => !retired.has(NodeID));
       mustLackNothing({ images, volumes, unplaced });
       await about(

@@ -28,7 +28,7 @@ interface RestoreFlags extends SetFlags {
 
 function planText(name: string, plan: RestorePlan): string {
   const { Volumes, Stopped, Uncovered, UndoneAt } = plan;
-  // Sets are dated by the leader's clock.
+  // The times of backup sets come from the leader's clock, so ages count from the time of the leader's plan.
   const age = (time: string | undefined): string =>
     ago(time, Date.parse(plan.CreatedAt)).toLowerCase();
   const rowOf = (volume: PlannedVolume): readonly string[] => [
@@ -109,7 +109,7 @@ async function restore(
   };
   const plan = await send(api, "POST /skep/v1/volume-backups/plan-restore", { body }).catch(
     async (error: unknown) => {
-      // Only a request to the service's own route gets suggestions of other names.
+      // Ask for the missing service by its own route, because only that error leads to suggestions of similar names.
       if (body.Service && hasReason(error, "no-such-object"))
         await send(api, "GET /services/:id", { id });
       if (!hasReason(error, "unknown-request")) throw error;
@@ -119,7 +119,7 @@ async function restore(
   const name = `${subject.kind} ${subject.name}`;
   context.err.write(planText(name, plan));
   await mustBeWanted(undo ? `Undo the restore of ${name}?` : `Restore ${name}?`, flags, context);
-  // A set that is made while the user reads the plan does not count.
+  // Fix the time, so that a backup that is made while the user reads the plan is not the one that gets restored.
   const time = !undo && set === undefined && { At: body.At ?? plan.CreatedAt };
   using work = dataWorkOf(api, context, flags);
   let isReplaced = false;
@@ -132,7 +132,7 @@ async function restore(
       body: { ...body, ...time, Planned: plan.ID },
     });
   } finally {
-    // The undo is most needed if a replica does not start on the restored data.
+    // Print this after a failure too: the undo is most needed if a replica does not start on the restored data.
     const spelling = shellWord(word ?? `project/${subject.name}`);
     if (isReplaced && plan.IsUndoable)
       work.onWarning(`To undo this: swarm backup restore --undo ${spelling}`);

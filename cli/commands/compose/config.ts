@@ -71,7 +71,7 @@ export function addComposeConfig(command: SwarmCommand, context: Context): void 
           });
     const text = list ? config[list].map((name) => `${name}\n`).join("") : document();
     if (!flags.output) return context.out.write(text);
-    // It has the values of the variables, and so passwords.
+    // Only the user may read the file, because it has the values of the variables, and so passwords.
     await writeFile(flags.output, text, { mode: 0o600 }).catch((cause: unknown) => {
       throw invalid(`cannot write ${flags.output}: ${messageOf(cause)}`, { cause });
     });

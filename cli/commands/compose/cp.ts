@@ -111,7 +111,7 @@ export function addComposeCp(command: SwarmCommand, context: Context): void {
     )
     .action((from: string, to: string, flags: Flags) =>
       copy(command, [from, to], flags, context).catch((error: unknown) => {
-        // The message of a failed system call may have a name that the task has chosen.
+        // Escape the message of a failed system call, because it may contain a file name that the task has chosen.
         throw isErrnoException(error) && error.syscall
           ? failedPrecondition(printable(messageOf(error)))
           : error;

@@ -67,7 +67,7 @@ export function addComposePs(command: SwarmCommand, context: Context): void {
     const rows = shown.map((one) => containerRow(one, view));
     context.out.write(renderListing(CONTAINER_LISTING, rows, { format: flags.format }));
     if (flags.format) return;
-    // Compose has no container that waits, so its table would hide one.
+    // Compose has no containers that wait to be started, and its table hides the state `created`. So name those here.
     for (const one of all.filter(({ state, isActive }) => isActive && state === "created"))
       context.err.write(
         `${one.name} has not started yet: ${printable(obstacleOf(one) || `it is ${one.task?.Status.State}`)}\n`,

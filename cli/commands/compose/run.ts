@@ -63,7 +63,10 @@ function parseVolume(text: string): VolumeFlag {
   );
 }
 
-/** Only volumes that exist or are in the files, since nothing would lead back to the data in another one. */
+/**
+ * Adds the mounts of `--volume`. Each volume must exist or be in the files, because nothing would later refer to the
+ * data in a new one.
+ */
 async function withVolumes(
   spec: ServiceSpec,
   wanted: readonly VolumeFlag[],
@@ -105,7 +108,7 @@ function withFlags(spec: ServiceSpec, { words, user, dir }: Command, flags: Flag
       CapabilityAdd: capabilities.add,
       CapabilityDrop: capabilities.drop,
     }),
-    // A proxy that finds its backends by labels would send the service's traffic to the run.
+    // Drop the service's container labels: a proxy that finds its backends by labels would send traffic to the run.
     Labels: Object.fromEntries(label.map((one) => [...one.split(/=(.*)/s, 2), ""].slice(0, 2))),
   });
   return publish ? { ...changed, EndpointSpec: { Ports: publish.flat() } } : changed;
@@ -160,7 +163,8 @@ async function run(
   const resolveImage = pull === "missing" ? "changed" : pull;
   const oneOff: OneOff = { project, service, building: "needed", resolveImage, data };
   const { spec, volumes } = await quietly(flags, aside, async (inner) => {
-    // The next deployment must get this build too, or old code would serve what the new one has migrated.
+    // Build as `swarm compose build` does, so that the next deployment uses this image too. Otherwise old code would
+    // serve data that the new code has migrated.
     if (flags.build)
       await buildServices(command, [key], { cache: true, withDependencies: flags.deps }, inner);
     if (flags.removeOrphans) await removeOrphans(project, inner);

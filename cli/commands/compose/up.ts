@@ -62,7 +62,9 @@ interface Scope {
   readonly idle: readonly ProjectService[];
 }
 
-/** A node always pulls an image that it lacks, so these say only when a tag is looked up again. */
+/**
+ * The values of `--pull`. A node always pulls an image that it lacks, so they say only when a tag is resolved again.
+ */
 const PULLS: Readonly<Record<string, ResolveImage>> = {
   always: "always",
   missing: "changed",
@@ -90,7 +92,7 @@ async function scopeOf(
 
 function adjusted(stack: Stack, flags: Flags, scope: Scope | undefined): Stack {
   const { named = [], services = [], idle = [] } = scope ?? {};
-  // A run that ends with the first exit needs the complete services to run again.
+  // With `--abort-on-container-exit` and the like, services that have already ended must run again.
   const isRecreated = (one: ProjectService): boolean | undefined =>
     (isAborting(flags) && idle.includes(one)) ||
     (named.includes(one) ? flags.forceRecreate : flags.alwaysRecreateDeps);
@@ -142,7 +144,7 @@ async function bringUp(
   const plan = given.plan || given.dryRun;
   const isAttached =
     !given.detach && !given.wait && !given.skipsWait && !plan && given.start !== false;
-  // Compose's --detach only leaves out the logs. That of a deployment skips the wait.
+  // Compose's --detach only leaves out the logs, while a deployment's `detach` also skips the wait for the services.
   const detach = isAborting(given) || given.skipsWait;
   const resolveImage = given.pull ? PULLS[given.pull] : given.resolveImage;
   const flags = {

@@ -17,7 +17,7 @@ export async function printFirstToken(api: Api, manager: Node, context: Context)
     context.out.write(joinAdvice("worker", Token, manager));
     context.out.write(`This token expires in ${HOURS} hours. For another, run ${command}.\n`);
   } catch (error) {
-    // The swarm exists by now, and the rest of the output may have its unlock key.
+    // Only warn: the swarm exists by now, and the rest of the output may contain its unlock key.
     if (!isSwarmError(error) || context.signal.aborted) throw error;
     context.err.write(
       `WARNING: no join token was created: ${printable(error.message)}. To add a worker, run ${command}.\n`,

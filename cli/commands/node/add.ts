@@ -49,7 +49,8 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
     .addOption(boolFlag("y,yes", "Do not ask to install packages; with --init, use the new swarm"))
     .action(async (destinations: readonly string[], flags: AddFlags) => {
       const mayInstall = async (plan: string, isNeeded: boolean): Promise<boolean> => {
-        // Optional packages alone are worth a warning, but no question at which a script would stop.
+        // If only optional packages are missing, do not ask: they are worth a warning, but a question would stop a
+        // script.
         if (!isNeeded && !flags.yes) return false;
         context.out.write(`These hosts need packages of their distribution:\n${plan}\n`);
         return flags.yes || confirm("Install them?", "--yes", context);

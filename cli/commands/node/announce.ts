@@ -55,7 +55,7 @@ export function printLines(lines: readonly string[], { err }: Context): void {
 const movableNames = (loss: NodeLoss): readonly string[] =>
   movableReplicas(loss).map(({ service, slot }) => `${service}.${slot}`);
 
-/** A forecast that fails does not prevent the change, which may be the repair. */
+/** The forecast, or undefined if it fails. That must not prevent the change, which may be what repairs the swarm. */
 async function tryForecast(
   { node, forecast }: Announcement,
   context: Context,
@@ -64,7 +64,7 @@ async function tryForecast(
     return await forecast();
   } catch (error) {
     if (context.signal.aborted || !isSwarmError(error)) throw error;
-    // The change itself fails with these, and says so better.
+    // Print nothing for these errors: the change itself fails with them too, with a better message.
     if (!isSwarmError(error, "denied", "invalid", "no-leader"))
       printLines(
         [`It is not known what will be down on node ${node}: ${messageOf(error)}`],

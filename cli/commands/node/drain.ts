@@ -63,7 +63,10 @@ async function runDrain(
   printLines(await waitLines(api, nodes), context);
 }
 
-/** The replicas that wait for the drained nodes. The forecast lacks one that wrote its first files while it stopped. */
+/**
+ * The replicas that wait for the drained nodes because their data is there. The forecast misses one that wrote its
+ * first files only while it stopped.
+ */
 async function waitLines(api: Api, nodes: readonly Node[]): Promise<readonly string[]> {
   const services = await send(api, "GET /services", { query: { status: true } });
   return services.flatMap((service) =>

@@ -46,7 +46,10 @@ function stoppedServices(forecasts: readonly RebootForecast[]): readonly string[
   return [...new Set(stopped.map(({ Name }) => Name))];
 }
 
-/** The outages have been shown. Data is moved only off a single node: with several, it might go to the next one to reboot. */
+/**
+ * Asks for consent after the outages have been shown. It offers to move data only if a single node reboots: with
+ * several, the data might go to the next one to reboot.
+ */
 async function askToReboot(
   api: Api,
   forecasts: readonly RebootForecast[],

@@ -32,7 +32,7 @@ import { boolFlag } from "../../flags/option.ts";
 import { addLoginFlags, knownNodesOf, type LoginFlags } from "../../hosts.ts";
 import { obstacleSection, sectionText } from "../../render/chore-text.ts";
 
-/** For the names of all sites together. */
+/** Time limit for the DNS lookups of all HTTPS sites' names together. */
 const LOOKUP_LIMIT_MS = 10_000;
 
 interface Flags extends LoginFlags {
@@ -149,7 +149,7 @@ function afterwards(facts: RetireFacts, hasTokens: boolean): readonly string[] {
   return hasTokens && isManager(facts) ? [there, tokens] : [there];
 }
 
-/** Prints the plan. Returns what it gives up, and throws if anything else stands in the way. */
+/** Prints the plan. Returns the obstacles that the user's flags waive, and throws if there is any other. */
 function showPlan(
   node: Node,
   plan: Record<"steps" | "notes", readonly string[]> & {

@@ -63,7 +63,7 @@ export function addServiceDrill(command: SwarmCommand, context: Context): void {
     });
 }
 
-/** The flags that choose a set, and open it. */
+/** The flags that choose a backup set (one backup of all volumes of a replica), and decrypt it. */
 export function setFlags(): readonly Option[] {
   return [
     textFlag(

@@ -138,7 +138,10 @@ interface Source {
   readonly kind: "services" | "tasks";
   readonly id: string;
   readonly tty: boolean;
-  /** Whether the proxies log the requests to its sites. @default false */
+  /**
+   * Whether the HTTPS proxies log the requests to the service's sites.
+   * @default false
+   */
   readonly hasRequests?: boolean;
   /** Number of digits of the largest slot, to align the names. */
   readonly slotDigits: number;

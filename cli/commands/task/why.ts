@@ -37,7 +37,7 @@ export function addTaskWhy(parent: SwarmCommand, context: Context): void {
     if (flags.format || flags.output) return printAnswer(verdicts, flags, whyText, context);
     const away = awayNodeOf(task, nodes);
     const pause = service ? pauseText(service) : "";
-    // The nodes that a healthy task would fit on say nothing about a paused update.
+    // For a paused update, show its failures. The nodes that a healthy task would fit on would explain nothing.
     if (service && pause && isRunning(task) && !away && !task.NotReady)
       return context.out.write(
         pause + (await failuresText(api, await tasksOfUpdate(api, service))),

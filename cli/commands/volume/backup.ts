@@ -63,7 +63,8 @@ async function backUp(
   const random = await context.random();
   using work = dataWorkOf(api, context, flags);
   const query = { node: flags.node, runtime: flags.runtime };
-  // A script that only wants to replace its file has not agreed to an outage.
+  // `--force` overrides skep.min-available only together with `--stop`: a script that only wants to replace its file
+  // has not agreed to an outage.
   const Force = flags.stop && flags.force;
   const input = { name, query, body: { Stop: flags.stop, Command: flags.exec, Force } };
   const archive = operation(work, callTo("POST /skep/v1/volumes/:name/backup", input));

@@ -59,7 +59,10 @@ const LISTING: Listing<VolumeBackup> = {
   wide: { KIND: (backup) => kindOf(backup).Kind, LINEAGE: ({ DataID }) => DataID },
 };
 
-/** The result of the backup's own drill, or else when its service has last passed one. */
+/**
+ * The result of the backup's own drill (a test restore, with the service's check), or else when its service has last
+ * passed one.
+ */
 function drillText(backup: VolumeBackup, service: Service | undefined, nowMs: number): string {
   const {
     PassedAt,
@@ -81,7 +84,8 @@ function drillText(backup: VolumeBackup, service: Service | undefined, nowMs: nu
 }
 
 function kindOf({ StoredOn }: VolumeBackup): { readonly Added: string; readonly Kind: string } {
-  // Only nodes know what a set has cost. The repository stores unchanged data once, whatever the kind.
+  // Only nodes know how much space a backup has added. The off-site repository stores unchanged data once, whether the
+  // backup was full or incremental.
   if (StoredOn.every(({ NodeID }) => NodeID === "off-site")) return { Added: "-", Kind: "-" };
   const added = StoredOn.flatMap(({ Added }) => Added ?? []);
   const full = StoredOn.flatMap(({ Node, FullReason }) =>
@@ -125,7 +129,9 @@ function rowsOf(
     }));
 }
 
-/** The backups under the service's name, and those of its volumes in the sets that it shares. */
+/**
+ * The backups under the service's name, and those of its volumes that were saved with other services which share them.
+ */
 async function ofService(
   api: Api,
   word: string,
@@ -145,7 +151,9 @@ async function ofService(
   );
 }
 
-/** A leader of 0.6.0 names no stacks, so the project's present services count too. */
+/**
+ * The backups of a project. A leader of 0.6.0 reports no `Stack`, so those of the project's present services count too.
+ */
 async function ofProject(
   api: Api,
   name: string,
@@ -157,7 +165,10 @@ async function ofProject(
   );
 }
 
-/** A script may delete what it lists, so the name of a volume keeps that meaning if a service or project has it too. */
+/**
+ * The backups of the volume, service or project `word`. A volume takes precedence over a service or project of the same
+ * name, because a script may delete what this lists.
+ */
 async function backupsNamed(
   api: Api,
   word: string,

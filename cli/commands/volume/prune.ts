@@ -68,7 +68,7 @@ async function prune(flags: PruneFlags, command: SwarmCommand, context: Context)
   ]);
   const outdated = Volumes.filter(({ Prune }) => Prune === "outdated");
   const unused = Volumes.filter(({ Prune }) => Prune === "unused");
-  // Outdated copies are removed first: once the current one is gone, they would count as the last copies.
+  // Remove outdated copies of a volume first: once its current copy is gone, they would count as its last copies.
   const copies = flags.all ? [...outdated, ...unused] : outdated;
   context.out.write(
     copies.length === 0 ? "Nothing to remove.\n" : tableOf(copies, nameOf, context.clock.now()),
