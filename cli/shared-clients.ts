@@ -1,7 +1,10 @@
 import type { Api } from "../client/api.ts";
 import type { Context } from "./context.ts";
 
-/** A context in which the parts of one command share their client. Each new one would look for a manager again. */
+/**
+ * A context in which the parts of one command share one API client for each endpoint, because each new client would
+ * have to search for a manager again.
+ */
 export function sharingClients(context: Context): Context {
   const clients = new Map<string, Promise<Api>>();
   const connect: Context["connect"] = (endpoint, signal, ...listeners) => {

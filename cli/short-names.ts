@@ -13,7 +13,10 @@ import { serviceCalled } from "./compose/service-called.ts";
 import type { Context } from "./context.ts";
 import { foldersUpFrom } from "./stack/folders-up.ts";
 
-/** Tells it without loading the reader of Compose files, which takes longer than most commands. */
+/**
+ * Whether the current folder may belong to a Compose project. Decides without the Compose parser, because loading that
+ * takes longer than most commands.
+ */
 export async function mayBeInProject({ env, readFile }: Context): Promise<boolean> {
   // A file that cannot be read counts, so that the reader reports why.
   const isThere = (path: string): Promise<boolean> =>
@@ -45,7 +48,7 @@ export async function stackOrProject(name: string | undefined, context: Context)
   );
 }
 
-/** An ID as lists show it. Nobody types so many of its characters by chance. */
+/** The length of an ID as lists show it. A name that matches this many characters of an ID is taken to mean that ID. */
 const SHORT_ID_LENGTH = 12;
 
 /** An operand or a flag that names services or tasks. */
@@ -81,7 +84,10 @@ const nounsOf = (placeholder: string): readonly string[] =>
 
 const placeholderOf = ({ flags }: Option): string => /<(.*)>/.exec(flags)?.[1] ?? "";
 
-/** The placeholder in the usage decides, so that a command cannot take a service and skip the resolution. */
+/**
+ * The operands and flags that name services or tasks. They are recognised by their placeholders in the usage line, so
+ * that no command can take a service and skip the resolution of short names.
+ */
 function inputsOf(command: SwarmCommand): readonly Input[] {
   const input = (placeholder: string, value: unknown, set: (value: unknown) => void): Input => ({
     nouns: nounsOf(placeholder),
@@ -130,7 +136,10 @@ async function meaningOf(
   return { id: ID, serviceId: ServiceID, text: `the task ${ID}`, isQualified: isId(id, ID) };
 }
 
-/** The name in `word`, and then that name without a replica's place: `web.1` and `web`. A site's name has no place. */
+/**
+ * The name in `word`, and then that name without its slot or node suffix: `web.1` and `web`. The name of a site (a
+ * domain that the swarm's proxy serves) has no such suffix, so it is not shortened.
+ */
 function namesIn(word: string, nouns: readonly string[]): readonly string[] {
   const [name = ""] = word.split("=");
   return nouns.includes("SITE") ? [name] : [...new Set([name, name.replace(/(?<=.)\.[^.]+$/, "")])];

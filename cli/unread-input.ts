@@ -18,6 +18,7 @@ export async function hasUnreadInput(fd: number): Promise<boolean> {
   const status = await new Promise<number | null>((resolve) => {
     child.once("exit", resolve).once("error", () => resolve(null));
   });
-  // If it is unknown, a needless warning does less harm than an import that silently did nothing.
+  // If the check fails, assume that a pipe has data: a needless warning does less harm than a command, such as a
+  // database import, that silently gets no input.
   return status === 0 || (status !== 1 && stat.isFIFO());
 }

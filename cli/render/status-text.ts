@@ -21,7 +21,7 @@ const SHOWN_MAX = { projects: 12, services: 5, nodes: 5, findings: 5, ofOneProje
 
 const FIRST_PROJECT = "No projects yet. In a folder with a Compose file, run: swarm up\n";
 
-/** For each state, a word that has its colour. */
+/** For each health state, the word whose colour it is printed in (see `colouredLike`). */
 const COLOURS: Readonly<Record<Verdict["State"], string>> = {
   broken: "broken",
   warning: "warning",
@@ -71,12 +71,12 @@ function releaseText({ Release, ReleaseNote }: ProjectStatus, nowMs: number): st
 
 function addressesOf({ Sites, Ports }: ProjectStatus): readonly string[] {
   const urls = Sites.map(({ URL, State }) => (State === "ready" ? URL : `${URL} (${State})`));
-  // The sites that are not served come first, so that a short list has them.
+  // Sites (URLs of the swarm's proxy) that are not served come first, so that a truncated list still shows them.
   const sorted = urls.toSorted((a, b) => Number(b.endsWith(")")) - Number(a.endsWith(")")));
   return [...sorted, ...Ports.map((port) => `port ${port}`)];
 }
 
-/** A note about the whole swarm lists much that the table shows already. */
+/** Drops the evidence of a note about the whole swarm, which mostly repeats what the table shows. */
 function briefly(finding: Finding): Finding {
   const isLong = finding.Level === "note" && finding.Subject.Kind === "cluster";
   return isLong ? { ...finding, Evidence: "" } : finding;
@@ -137,7 +137,7 @@ export function overviewText(status: Status, areProjectsKnown: boolean, style: S
   return parts.filter(Boolean).join("\n");
 }
 
-/** For the result of `projectStatus`. */
+/** The detailed status of one project, or of one service outside projects. `status` comes from `projectStatus`. */
 export function projectText(status: Status, style: Style): string {
   const max = SHOWN_MAX.ofOneProject;
   const parts = [...status.Projects, ...status.Services].flatMap((one) => {

@@ -63,7 +63,7 @@ async function resolveIds(
   if (twice !== undefined) throw invalid(`duplicate ${kind} target for ${twice} not allowed`);
   const names = [...new Set(references.map((reference) => reference.source))];
   const found = await send(api, `GET /${kind}s`, { query: { filters: { name: names } } });
-  // The filter also matches prefixes.
+  // The name filter also matches prefixes, so look up the exact names in the result.
   const ids = new Map(found.map((object) => [object.Spec.Name, object.ID]));
   const missing = names.find((name) => !ids.has(name));
   if (missing !== undefined) throw notFound(kind, missing);

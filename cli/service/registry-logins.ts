@@ -52,7 +52,10 @@ async function readConfig(context: Context): Promise<Config> {
   }
 }
 
-/** Asks by the protocol of docker/docker-credential-helpers. Throws a reason, which never quotes a login. */
+/**
+ * Gets a login from a credential helper, by the protocol of docker/docker-credential-helpers. The message of a helper's
+ * failure never quotes a login.
+ */
 async function askHelper(
   program: string,
   registry: string,
@@ -61,7 +64,7 @@ async function askHelper(
   const options = { ...BRIEF, env, signal, input: Readable.from([registry]) };
   const { code, out, messages } = await tryProgram([program, "get"], options);
   if (out.trim() === "credentials not found in native keychain") return undefined;
-  // Errors are printed on standard output too, where anything like JSON may be a login.
+  // A helper prints its errors on standard output too. Do not quote output that looks like JSON: it may be a login.
   const said = [out.trim(), messages].find((text) => text !== "" && !text.includes("{"));
   if (code !== 0) throw new Error(said?.split("\n")[0] ?? `exit code ${code}`);
   const { Username: username, Secret: secret } = JSON.parse(out) as Partial<Record<string, string>>;

@@ -18,7 +18,7 @@ export interface BindingFlags {
   readonly acmeEabKeyFile?: string;
 }
 
-/** Undefined without the flags, which keeps the present binding. */
+/** The ACME external account binding that the flags give. Undefined without them, which keeps the present binding. */
 export async function bindingOf(
   { acmeEabId: ID, acmeEabKeyFile: file }: BindingFlags,
   { ACMEDirectory }: ProxySettings,
@@ -31,12 +31,16 @@ export async function bindingOf(
   return { ID, Key: textOf(await readFile(file), file).trim() };
 }
 
-/** Fails if the authority refuses the account, which would otherwise show only at the first site. */
+/**
+ * Fails if the certificate authority refuses the ACME account. Otherwise that would show only when the first
+ * certificate is ordered.
+ */
 export async function checkAccount(
   { api, onWarning }: Work,
   { ACMEDirectory, Email }: ProxyRequest,
 ): Promise<void> {
-  // Let's Encrypt has nothing to refuse then, and need not hear of a swarm without sites.
+  // Without an email address, Let's Encrypt has nothing to refuse. So it is not contacted for a swarm that may serve no
+  // domain yet.
   if (!ACMEDirectory || (ACMEDirectory === LETS_ENCRYPT && !Email)) return;
   const check = await send(api, "POST /skep/v1/proxy/account");
   const { host } = new URL(ACMEDirectory);

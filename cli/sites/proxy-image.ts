@@ -35,7 +35,10 @@ async function defaultImage(work: Work): Promise<string> {
   return pinned(work, ANY_CADDY);
 }
 
-/** A new digest replaces the proxies, so it is looked up only on request, or if none runs with a default image. */
+/**
+ * The image for the proxy service. A new digest replaces its tasks, so one is looked up only for a new service, if the
+ * user has `named` an image, or if the service has a default image and none of its tasks is serving.
+ */
 export async function proxyImage(
   work: Work,
   named: string | undefined,

@@ -7,7 +7,7 @@ import { boolFlag } from "../flags/option.ts";
 import { printable } from "../render/printable.ts";
 
 const POLL_MS = 500;
-/** The wait ends when no renewal has for so long. The leader gives an order two minutes. */
+/** The wait ends when no renewal has finished for this long. The leader allows each ACME order two minutes. */
 const STALL_MS = 180_000;
 
 /** Prints each name whose new certificate is served. Returns a line for each of the others. */

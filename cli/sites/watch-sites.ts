@@ -13,7 +13,7 @@ import { wantsNoTasks } from "../../contract/views/stopped.ts";
 
 const POLL_MS = 250;
 
-/** A test request usually takes less, and is then not worth a line. */
+/** Waiting for a site's test request is announced only after this time. The request usually takes less. */
 const QUIET_MS = 2_000;
 const WAIT_MS = 120_000;
 

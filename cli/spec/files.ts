@@ -13,8 +13,9 @@ const targetOf = ({ File }: Reference): string | undefined =>
   File?.Name.replace(/^\/run\/secrets\//, "");
 
 /**
- * Removes the objects named in `removed` from every container. An added one goes to the containers that lose its
- * target, or else to the main one. Where several share a target, the later ones keep their own owner and mode.
+ * Removes the secrets or configs named in `removed` from every container. An added one goes to each container in which
+ * a removed one had the same target path, or else to the main container. If it goes to several, all but the first keep
+ * the owner and mode of the file that it replaces.
  */
 export function editFiles(
   spec: ServiceSpec,

@@ -31,7 +31,7 @@ import { Deployment } from "./deployment.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
-  /** Whether the stack is the project in this folder, so that hints may use short names. */
+  /** Whether the stack is the project in this folder, so that hints may use short names: `web` for `shop_web`. */
   readonly isInProject?: boolean;
   readonly compose?: boolean;
   readonly data?: readonly string[];
@@ -149,7 +149,8 @@ async function watch(
   const created = deployed.filter(({ IsNew }) => IsNew).map(({ ID }) => ID);
   await noteImageVolumeWaits(api, created, context);
   await watchSites(api, name, context);
-  // In Compose mode, Ctrl-C before the result gives a non-zero exit status, as in Compose and unlike `docker stack deploy`.
+  // In Compose mode (the rules of `swarm up`), Ctrl-C before the result gives a non-zero exit status, as in Compose and
+  // unlike `docker stack deploy`.
   if (compose) context.signal.throwIfAborted();
   if (startedAtMs === undefined || context.signal.aborted) return;
   const seconds = (context.clock.monotonic() - startedAtMs) / 1_000;
@@ -188,7 +189,8 @@ async function noteUnpinned(
   if (unpinned.length === 0) return;
   const { Swarm } = await patiently(() => send(api, "GET /info"), workOf(api, context));
   if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm)) return;
-  // While a 0.6.0 manager can lead, the planner labels the services of a Compose project as sticky.
+  // A leader of Skep 0.6.0 keeps a replica with its volumes only if its service has the label `skep.volume=sticky`.
+  // While such a manager can lead, the planner adds that label to a Compose project's services, so they need no note.
   if (compose && mayLackDefaultPolicy(Swarm)) return;
   for (const spec of unpinned)
     context.err.write(

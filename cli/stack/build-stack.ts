@@ -65,7 +65,7 @@ async function lastGood(
   const ran = await findRolledBackTo(api, stack, { service, container }, built);
   if (!ran) return announced(service, built, context);
   const { built: earlier } = await findTagged(api, ran, built.pin.image);
-  // The stack's record cannot distinguish a rollback from a service that was removed before the build.
+  // The stack's release history cannot tell a rollback from a service that was removed before the build.
   const fate = "was rolled back, or never reached it";
   context.err.write(
     earlier
@@ -213,7 +213,8 @@ async function obtain(
       context.err.write(`The image ${image} has not been built yet. swarm up builds it.\n`);
     return { found, made: new Map() };
   }
-  // Move the project's tag to the new build, or a deployment after `swarm down` would return to the older one.
+  // Move the project's tag (the second tag that `swarm compose build` gives an image) to the new build. Otherwise a
+  // deployment after `swarm down` would return to the older build.
   const tags = new Map([...prebuilt.keys()].map((image) => [image, projectTag(stack.name, image)]));
   const request = {
     builds: due,

@@ -79,7 +79,7 @@ export function usersOf(services: readonly Service[], name: string): readonly Us
     [...containersIn(service.Spec)].flatMap(([container, spec]) => {
       const image = imageOf(spec);
       if (image === "" || nameIn(image) !== nameIn(name)) return [];
-      // The label of an image that was built has its digest.
+      // For an image that was built, the service label that records the container's image includes the digest.
       const isBuilt = service.Spec.Labels?.[imageLabel(container)]?.includes("@");
       const platforms = service.Spec.TaskTemplate.Placement?.Platforms;
       return { service, container, pin: isBuilt ? { image, platforms } : undefined };

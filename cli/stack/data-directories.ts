@@ -167,8 +167,8 @@ async function nodeFor(api: Api, { Volume, Linked, Placement }: VolumeCopy): Pro
 }
 
 /**
- * Refuses to deploy on an unused volume if the project's directory has newer files, as after the project has run under
- * Compose again.
+ * Refuses to deploy on an unused volume if the project's directory, from which it was copied, has newer files, as after
+ * the project has run under Compose again.
  */
 export async function mustNotBeNewer(
   api: Api,

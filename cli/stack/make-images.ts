@@ -231,7 +231,10 @@ async function makeOnNode({ api, jobs, names, platform }: Order, context: Contex
   return pins;
 }
 
-/** Returns the pins by the images' names. All builds run in one place, because one may need the image of another. */
+/**
+ * Builds the images, and returns their pins (reference by image ID, and platform) by name. All builds run in one place,
+ * because one may need the image of another.
+ */
 export async function makeImages(api: Api, request: BuildRequest, context: Context): Promise<Pins> {
   const { builds, project, secondNames, pushed = [] } = request;
   const isNeededHere = pushed.length > 0;

@@ -17,8 +17,8 @@ async function composeStacks(api: Api): Promise<ReadonlySet<string>> {
 }
 
 /**
- * Reads a stack in the requested mode, or else in its deployed mode, and pins its built images. `adjust` is applied
- * before the builds.
+ * Reads a stack and pins its built images. Unless the caller chooses, it is read in Compose mode (by the rules of
+ * `swarm up`) if it is deployed in that mode. `adjust` is applied before the builds.
  */
 export async function openStack(
   command: SwarmCommand,

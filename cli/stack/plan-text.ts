@@ -183,7 +183,8 @@ function serviceLines({
 }
 
 export function isEmpty({ Objects, Services, Removed, Effects }: StackPlan): boolean {
-  // Reusing a volume under a new name is a change too, although it changes only the stack's record.
+  // A `hand-over` effect, such as reusing a volume under a new name, counts as a change even if it changes only what
+  // the managers record about the stack.
   const isKept = Effects.some(({ Action }) => Action === "hand-over");
   return Objects.length + Services.length + Removed.length === 0 && !isKept;
 }

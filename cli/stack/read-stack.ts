@@ -22,7 +22,10 @@ export interface StackSource {
   readonly profile?: readonly string[];
   readonly build?: boolean;
   readonly allowPrivileged?: boolean;
-  /** Compose mode. @default that of the deployed stack */
+  /**
+   * Whether to read the files in Compose mode, that is, by the rules of `swarm up`.
+   * @default the mode of the deployed stack
+   */
   readonly compose?: boolean;
   readonly envFile?: readonly string[];
   /** What paths in the files are relative to. @default the folder of the first file */

@@ -25,7 +25,10 @@ interface StackWatch {
   readonly isRollback?: boolean;
   /** The name of the stack, if the services form one. @default none */
   readonly stack?: string;
-  /** Whether the user is in the folder of `stack`, where its short names work. @default false */
+  /**
+   * Whether the user is in the folder of `stack`, where `web` can stand for `shop_web`.
+   * @default false
+   */
   readonly isInProject?: boolean | undefined;
   /** After this time the command fails, while the deployment continues. @default no limit */
   readonly limitSeconds?: number | undefined;
@@ -95,7 +98,7 @@ export async function watchStack(
   }
 }
 
-/** One sentence for each site and port that its old service still serves in a handover. */
+/** One sentence for each domain and port that an old service keeps serving until its successor is ready for it. */
 async function stillServed(api: Api, name: string): Promise<readonly string[]> {
   const found = await send(api, "GET /skep/v1/stacks/:name", { name }).catch(onCode(undefined));
   return (found?.Handovers ?? []).map((text) => `${text}.`);
@@ -136,7 +139,8 @@ function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
   const { Service: service, Trouble: trouble } = rollout ?? {};
   if (hasEnded(progress))
     return { id: name, text: isSkipped(progress) ? "skipped" : "complete", step: STEPS_TOTAL };
-  // The counts would be those of the old release, and read like a success.
+  // While an update is rolled back, show no task counts: they would be those of the old release, and read like a
+  // success.
   const isUndone = isUpdate && service?.UpdateStatus?.State?.startsWith("rollback_");
   if (isUndone && state !== "running")
     return { id: name, text: state === "converging" ? "rolling back" : "rolled back", step: 0 };

@@ -10,7 +10,7 @@ const CLEAR = "\u001b[0m\u001b[?25l\u001b[?7l\u001b[2J";
 
 const LEAVE = "\u001b[0m\u001b[?7h\u001b[?25h\u001b[?1049l";
 
-/** The name of a key for the core: a character, or readline's name. */
+/** The name of a key as core/state.ts expects it: a character, or readline's name. */
 function nameOf(text: string | undefined, { name, ctrl, shift }: Key): string {
   if (ctrl && name) return `ctrl-${name}`;
   if (text !== undefined && /^[^\p{Cc}]+$/u.test(text)) return text;
@@ -29,7 +29,7 @@ export class Screen {
 
   /** Takes the terminal; also after a shell has changed its settings. */
   open(): void {
-    // A mode that is already set is not set again, though a shell may have changed it.
+    // Switch raw mode off first. Setting it alone has no effect if it counts as set, even if a shell has changed it.
     this.#terminal.setRaw(false);
     this.#terminal.setRaw(true);
     // Entering the alternate screen twice would lose the saved cursor position.

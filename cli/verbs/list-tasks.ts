@@ -75,7 +75,10 @@ export async function printTasks(
   }
 }
 
-/** The replicas that wait because of their data, among the services of those `tasks` that may. */
+/**
+ * The replicas that wait because of their data. Only the services are read that have a task in `tasks` that may wait:
+ * one without a node, on a node that is down, or labelled as waiting.
+ */
 async function readWaits(
   api: Api,
   tasks: readonly Task[],
@@ -95,7 +98,8 @@ export async function findTasks(
   { filter }: TaskListFlags,
   among: { readonly service?: readonly string[]; readonly node?: readonly string[] },
 ): Promise<readonly Task[]> {
-  // The values of one filter are ORed, so the API cannot take both the user's and these.
+  // The values of one filter are ORed, so the API cannot intersect the user's `service` or `node` filter with `among`.
+  // The result is therefore filtered again below.
   const filters = { ...among, ...(await resolveSelf(api, groupFilters(filter))) };
   const query = { filters };
   const tasks = await send(api, "GET /tasks", { query });
@@ -123,7 +127,10 @@ export async function listTasks(
   if (missing.length > 0) throw new QuietExit(1);
 }
 
-/** Prints the progress of releases to standard error, so that the table matches Docker's. */
+/**
+ * Prints the progress of rollouts that have steps, gates or unmet dependencies. It goes to standard error, so that the
+ * table matches Docker's.
+ */
 function printReleases(services: readonly Service[], context: Context): void {
   for (const service of services) {
     const text = releaseText(service);

@@ -75,7 +75,7 @@ export interface Lists extends Readonly<Record<ListName, List>> {
   readonly summary: string;
 }
 
-/** Findings by the id of their subject, and of those of their effects. */
+/** Findings (problems that the health checks report) by the id of each object that they are about or affect. */
 type BySubject = ReadonlyMap<string, readonly Finding[]>;
 
 const UNKNOWN = "-";

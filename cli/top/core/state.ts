@@ -38,7 +38,7 @@ export interface State {
   readonly notice: string;
 }
 
-/** The side effect of a key, which the shell performs. */
+/** The side effect of a key. This module is pure, so its caller performs the effect. */
 export type Action =
   | { readonly kind: "leave" }
   | { readonly kind: "suspend" }
@@ -105,7 +105,7 @@ const MOVES: Readonly<Record<string, number>> = {
   end: Number.POSITIVE_INFINITY,
 };
 
-/** The next state, and what the shell is to do. */
+/** The next state, and the side effect that the caller is to perform. */
 export interface Pressed {
   readonly state: State;
   readonly action?: Action;
