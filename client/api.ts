@@ -44,7 +44,10 @@ function segment(name: string): string {
   return encodeURIComponent(name).replaceAll("%3A", ":").replaceAll("%40", "@");
 }
 
-/** The headers of a join. On a busy machine it takes longer than the 20 s after which the reply leaves its result open. */
+/**
+ * The headers of a request to join a swarm. By default, swarmd replies after 20 s without the result of the join, and a
+ * busy machine needs longer.
+ */
 export const JOIN_HEADERS: Call["headers"] = { Prefer: "wait=180" };
 
 /** Docker's filters of a list, such as `{ label: ["team=shop"] }`. */

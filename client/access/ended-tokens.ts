@@ -29,7 +29,7 @@ export async function tellingEndedTokens<T>(
     if (isSwarmError(error)) return undefined;
     throw error;
   });
-  // Admins who have taken their own role cannot look again.
+  // The tokens could not be listed again, as when admins have removed their own admin role.
   if (!after) {
     const own = before.filter(({ CreatedBy }) => CreatedBy && CreatedBy === change.User);
     if (own.length > 0)

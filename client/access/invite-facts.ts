@@ -12,7 +12,7 @@ import type { Site } from "../../contract/sites/site-types.ts";
 import { send, type Api } from "../api.ts";
 import { listNetworks } from "../calls/networks.ts";
 
-/** Only the exceptions are limited to the project. */
+/** The objects of the whole swarm. Only `exceptions` is limited to the project. */
 export interface InviteFacts {
   readonly services: readonly Service[];
   /** The last specs of the services that other projects have removed, if they had data or sites. */
@@ -25,7 +25,7 @@ export interface InviteFacts {
   readonly teams: readonly Team[];
   readonly bindings: readonly RoleBinding[];
   readonly tokens: readonly AccessToken[];
-  /** The last tokens of programs that were viewers until those expired. */
+  /** The newest token of each program (a client such as a CI job), if it had the role viewer and has expired. */
   readonly expiredViewers: readonly AccessToken[];
   readonly port: AccessPort;
 }

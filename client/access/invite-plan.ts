@@ -115,7 +115,7 @@ function overlaps(a: string, b: string): boolean {
   return a === b || a === wildcardOf(b) || b === wildcardOf(a);
 }
 
-/** The project and its team among everything else. */
+/** What the planning steps share: the project's services and its team, and the other objects of the swarm. */
 interface Setting {
   readonly facts: InviteFacts;
   readonly request: InviteRequest;
@@ -145,7 +145,7 @@ function settingOf(facts: InviteFacts, request: InviteRequest): Setting {
   return { facts, request, team, objects, own, foreign, owners, hosts };
 }
 
-/** What the team owns besides the project and what that uses. */
+/** What the team owns apart from the project and the objects that the project uses. */
 function holdingsOf({ facts, objects, own, team, request }: Setting): readonly string[] {
   const others = objects.filter(
     (one) =>
@@ -176,7 +176,8 @@ function teamObstacles(setting: Setting): readonly InviteObstacle[] {
     const Remedy = `to take it from the others: swarm team assign stack ${shellWord(request.project)} ${shellWord(team)}`;
     return [{ Subject, Cause, Remedy }];
   }
-  // A name that merely matches must not open the project to strangers, or their work to the invited person.
+  // Do not use an existing team just because its name matches the project's. That would open the project to the team's
+  // members, and their work to the invited person.
   const inUse = [...membersOf(setting), ...holdingsOf(setting)];
   if (owners.length > 0 || request.team !== undefined || inUse.length === 0) return [];
   const Cause = `it exists already, with ${namesText(inUse)}`;
@@ -211,7 +212,10 @@ function projectObstacles({
   });
 }
 
-/** An invitation is for all roles of its name, and a name that merely matches must not hand out the whole swarm. */
+/**
+ * An invitation grants every role that is bound to the invited name. So refuse a name that has a role in the whole
+ * swarm: it may be another person's.
+ */
 function nameObstacles({
   facts,
   request: { name, isProgram },
@@ -251,7 +255,7 @@ function externalsOf({
       !one.isShared &&
       own.some((user) => uses(user, one)),
   );
-  // Others may need it again, after a rollback or their next deployment.
+  // Other services may need a secret or config again, after a rollback or their next deployment.
   const earlier = [
     ...foreign.flatMap(({ PreviousSpec }) => PreviousSpec ?? []),
     ...facts.removed.filter(({ Labels: labels }) => labels?.[TEAM_LABEL] !== team),

@@ -21,7 +21,11 @@ export interface ExecMode {
 }
 
 export interface SessionMode extends ExecMode {
-  /** A command with a task of its own also gets the signals that would end the client of an exec. @default false */
+  /**
+   * Whether the command has a task of its own. Such a command is also sent the signals, such as SIGHUP, that would only
+   * end the client of an exec.
+   * @default false
+   */
   readonly isOneOff?: boolean;
 }
 
@@ -37,7 +41,10 @@ export interface ExecTerminal {
   onResize(listener: () => void): () => void;
   /** Replaces the handling of SIGINT and SIGTERM, which is to end the command. Returns a function that restores it. */
   onInterrupt(listener: (signal: NodeJS.Signals) => void): () => void;
-  /** The same for the other signals that users send to programs, such as SIGHUP and SIGUSR1. @default none are caught */
+  /**
+   * Like `onInterrupt`, for the other signals that users send to programs, such as SIGHUP and SIGUSR1.
+   * @default none are caught
+   */
   onSignal?(listener: (signal: NodeJS.Signals) => void): () => void;
 }
 
@@ -109,7 +116,11 @@ export interface SpecCommand extends ExecMode, Pick<Command, "env"> {
   readonly spec: ServiceSpec;
   readonly publishesPorts: boolean;
   readonly usesAliases: boolean;
-  /** The command goes on without the connection, whose output is the name of its service. @default it ends with it */
+  /**
+   * If set, the command keeps running without the connection, and the connection's only output is the name of the
+   * service that runs it.
+   * @default the command ends with the connection
+   */
   readonly detached?: { readonly removesFailed: boolean } | undefined;
 }
 

@@ -18,7 +18,7 @@ const NOT_SKEP: Health = {
 
 /**
  * Reads what is wrong with the node and its swarm. Unless `isFresh`, probes of disks and managers may be 15 s old.
- * @param isGrouped for people: one cause gives one finding, with one next step
+ * @param isGrouped whether to report for people: one finding (problem) for each cause, with one next step
  */
 export async function readHealth(
   api: Pick<Api, "request">,

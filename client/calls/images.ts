@@ -2,7 +2,10 @@ import type { EngineImage } from "../../contract/api/data-types.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
 import { operate, type DataWork } from "./operation.ts";
 
-/** An image without its lowest layers. It calls `onSize` if it knows about how many bytes that has. */
+/**
+ * Streams the archive of an image without its `knownLayers` lowest layers, which the receiving node has. Calls `onSize`
+ * if it can estimate the archive's size in bytes.
+ */
 type Archive = (
   knownLayers: number,
   signal: AbortSignal,
@@ -25,7 +28,8 @@ export async function pushImage(
   { name, nodes, toOneNode, upload }: ImagePush,
 ): Promise<string> {
   let id = "";
-  // The leader does not know it. Further nodes may lack other layers.
+  // The size of the current upload, which the leader's progress reports lack. It is reset after each node, since the
+  // next one may lack other layers.
   let uploadBytes = 0;
   const onProgress: DataWork["onProgress"] = (progress) => {
     if (progress.Step === "image-done") uploadBytes = 0;

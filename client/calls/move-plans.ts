@@ -1,4 +1,4 @@
-/** What moves and drains would copy and leave behind. */
+/** Forecasts of what moving a replica or draining a node would copy, and which data it would leave behind. */
 import type { MovesPlan } from "../../contract/api/data-types.ts";
 import { send, type Requests } from "../api.ts";
 import type { Replica } from "./inventory.ts";

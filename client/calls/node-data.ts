@@ -10,20 +10,26 @@ import { listVolumes } from "./inventory.ts";
 const NAMED_MAX = 20;
 
 export interface NodeData {
-  /** The copies whose data may be nowhere else, those that services need first. */
+  /** The node's volume copies whose data may exist nowhere else. Those that services need come first. */
   readonly copies: readonly NodeVolume[];
-  /** The ID of the node that takes over the other copies, because the machine has joined again as that. */
+  /**
+   * If the machine has joined the swarm again as a new node: that node's ID. It takes over the copies that are not
+   * listed.
+   */
   readonly rejoinedAs?: string | undefined;
-  /** For `seen` in the node's removal. */
+  /** An opaque value for these copies. Pass it as `seen` when removing the node. */
   readonly fingerprint?: string | undefined;
-  /** Why they are not known; empty if they are. */
+  /** Why the copies are not known; empty if they are. */
   readonly failure: string;
 }
 
-/** Whether the copy is superseded, but may be the last of its data: it is from before a restore, or a newer copy is lost. */
+/**
+ * Whether the copy is "set aside": superseded, but possibly the last of its data, because it is from before a restore
+ * or a newer copy is lost.
+ */
 function isSetAside({ Name, State, Users, IsProtected, IsEmpty, DeletedAt }: NodeVolume): boolean {
   if (IsEmpty || DeletedAt) return false;
-  // It has no record yet. If a service mounts it, it counts as that service's data.
+  // The managers have not recorded this copy yet. If a service mounts it, it counts as that service's data.
   if (State === undefined) return isReplacedName(Name) && Users.length === 0;
   return State === "superseded" && (isReplacedName(Name) || IsProtected === true);
 }
@@ -40,7 +46,7 @@ export async function readSetAside(api: Requests, node: string): Promise<readonl
   return Volumes.filter(isSetAside).map(({ Name }) => Name);
 }
 
-/** Reads the records of a node, which need not answer. A failure is part of the result. */
+/** Reads the managers' records of a node's volumes, so the node need not answer. A failure is part of the result. */
 export async function readNodeData(api: Requests, node: string): Promise<NodeData> {
   try {
     const query = { node, recorded: true, size: false };

@@ -7,7 +7,7 @@ export async function removeIfThere(api: Api, kind: Kind, ref: string): Promise<
   await ifFound(send(api, `DELETE /${kind}/:id`, { id: ref }));
 }
 
-/** The same for an object that stopping tasks may still use. Returns true, or the refusal. */
+/** Like `removeIfThere`, for an object that stopping tasks may still use. Returns true, or the refusal's message. */
 export async function removeWhenUnused(api: Api, kind: Kind, ref: string): Promise<true | string> {
   try {
     await removeIfThere(api, kind, ref);

@@ -23,7 +23,7 @@ export interface WriteOptions {
   readonly rollback?: "previous" | number | undefined;
   /** Source of the registry credentials when no header carries them. */
   readonly registryAuthFrom?: "spec";
-  /** One of the service's `Fingerprints`, which must not have changed. */
+  /** One of the service's `Fingerprints` as the caller has seen it. The update is refused if that has changed since. */
   readonly seen?: string | undefined;
   readonly headers?: Readonly<Record<string, string>>;
 }

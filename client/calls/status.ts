@@ -4,10 +4,10 @@ import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import type { StatusFacts } from "../views/status.ts";
 
-/** The manager's own copy, which it has without a quorum too. */
+/** Reads from the manager's own copy of the state, which works without a quorum too. */
 const LOCAL = { query: { consistency: "local" } } as const;
 
-/** Why a node in this state knows no projects. In every other state it has a finding. */
+/** Why a node in this `LocalNodeState` cannot list projects. For every other state, the health checks report why. */
 const NO_MANAGER: Readonly<Record<string, string>> = {
   inactive:
     'this machine is not in a swarm. To use one that exists, run "swarm login" or "swarm context use". To start one here: swarm init',
@@ -21,7 +21,7 @@ export function onlyHealth(health: Health, failure = "could not be read"): Statu
 }
 
 /**
- * @param health as `readHealth` has returned it for people
+ * @param health the result of `readHealth` with `isGrouped`
  * @param limited ends a request that takes too long
  */
 export async function readStatusFacts(

@@ -51,7 +51,7 @@ async function inTask(files: TaskFiles, given: string, followsLink: boolean): Pr
   const { Type, LinkTarget } = await files.stat(path);
   if (Type !== "link" || !followsLink) return { path, Type };
   const target = await files.stat(LinkTarget);
-  // The engine's answer is JSON, in which it has replaced the other bytes.
+  // The engine answers in JSON, so it has replaced the bytes of the link's target that are not UTF-8 with U+FFFD.
   if (target.Type === "missing" && LinkTarget.includes("\uFFFD"))
     throw invalid(`${given} is a link to a path that is not UTF-8: name that path instead`);
   return { path: LinkTarget, Type: target.Type };
@@ -109,7 +109,8 @@ export async function copyOut(
   await unpack(files.read(path), {
     name: inArchive,
     target: nodePath.join(await realPath(directory), name),
-    // The same command would follow a link at its destination the next time, to a place that the task has chosen.
+    // Do not create the destination itself as a symbolic link. Repeating the command would follow that link, and write
+    // to a place that the task has chosen.
     mayBeLink: end.Type === "directory",
     keepsOwners,
     temporary,

@@ -120,7 +120,7 @@ class Unpacker {
         if (!(await lstatIfThere(original))?.isFile()) refuse(name, "is a hard link to no file");
         await fs.link(pathBytes(original), fresh);
       }
-      // The file behind a hard link may have other names, also outside the target.
+      // Leave the attributes of a hard link alone: its file may have other names, also outside the target.
       if (type !== "link") await this.#setAttributes(fresh, header);
       await fs.rename(fresh, pathBytes(path));
     } finally {

@@ -37,7 +37,7 @@ export interface Followed {
   /** Undefined until the first refresh. */
   readonly swarm?: Swarm;
   readonly findings?: readonly Finding[];
-  /** The answer that has `findings`. Undefined while the last attempt to read it has failed. */
+  /** The health report that `findings` came from. Undefined while the last attempt to read it has failed. */
   readonly health?: Health | undefined;
   /** Why the rest may be outdated: the last refresh failed, or the manager has no leader. */
   readonly error?: string | undefined;
@@ -72,7 +72,10 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     const error = known.error ?? leaderlessText(known.swarm?.nodes, known.findings);
     if (!signal.aborted) show({ ...known, error });
   };
-  /** When the oldest change was noted that `known` lacks, and the oldest that the running refresh may lack too. */
+  /**
+   * `unreadSince` is when the oldest change was noted that `known` lacks. `unaskedSince` is when the first change was
+   * noted after the latest refresh began, which that refresh may therefore miss.
+   */
   let unreadSince: number | undefined;
   let unaskedSince: number | undefined;
   let cancelBehind = (): void => {};

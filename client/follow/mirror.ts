@@ -12,7 +12,7 @@ export class Mirror {
   #tasks = new Map<string, Task>();
   #serviceIds = "";
   #areNodesStale = true;
-  /** Undefined if all are. */
+  /** The IDs of the tasks to reload; undefined if all have to be reloaded. */
   #staleTasks: Set<string> | undefined;
 
   readonly #focus: (() => Focus | undefined) | undefined;
@@ -31,7 +31,7 @@ export class Mirror {
     if ((this.#staleTasks?.size ?? 0) > TASK_IDS_MAX) this.#staleTasks = undefined;
   }
 
-  /** Events may have been missed. */
+  /** Makes the next refresh reload everything, for when events may have been missed. */
   forget(): void {
     this.#areNodesStale = true;
     this.#staleTasks = undefined;
@@ -54,7 +54,8 @@ export class Mirror {
         send(this.#api, "GET /services", { query: { ...LOCAL, status: true } }),
       ]);
       this.#nodes = nodes;
-      // The tasks of a service that is given to a team, or taken from it, have no events.
+      // When a service is given to a team or taken from it, its tasks appear or disappear for that team without events.
+      // So reload all tasks whenever the list of services changes.
       const serviceIds = services
         .map(({ ID }) => ID)
         .toSorted()

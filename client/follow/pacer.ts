@@ -2,7 +2,10 @@
 export const BURST_MS = 200;
 
 const GAP_MIN_MS = 1_000;
-/** A refresh also takes long when it waits for a manager that is off or starting. Its result is soon outdated then. */
+/**
+ * The longest pause between refreshes. A refresh can also be slow because it waits for a manager that is off or
+ * starting, and its result is then soon outdated.
+ */
 const GAP_MAX_MS = 15_000;
 
 /** Maximum share of time spent refreshing, so that a large or busy swarm is read less often. */

@@ -77,7 +77,10 @@ async function pathObstacles(
   return obstacles;
 }
 
-/** The UDP ports for the traffic of tasks. A new swarm encrypts, and a manager of 0.6.0 does not say that it cannot. */
+/**
+ * The UDP ports for overlay traffic: VXLAN's, WireGuard's or both. A new swarm encrypts with WireGuard. A manager of
+ * Skep 0.6.0 cannot, and reports no `OverlayEncryption`, which therefore counts as "off".
+ */
 async function udpPortsOf(manager: Api | undefined): Promise<readonly number[]> {
   if (!manager) return [wireguardPort(undefined)];
   const { Cluster, OverlayEncryption = "off" } = await swarmInfo(manager);
@@ -126,7 +129,7 @@ async function firewallObstacles(
   });
   // A swarm whose manager does not run yet cannot tell its addresses and ports.
   if (peers.every(({ isMember }) => isMember) || (!manager && peers[0]?.isMember)) return [];
-  // The hosts can join without a login on that manager.
+  // Include the manager's machine in the port checks only if a login there works. The hosts can join without one.
   if (managerHost && (await managerHost.run("printf yes").catch(onCode(""))))
     peers.push({ host: managerHost, isManager: true, isMember: true });
   const leader = manager ? splitHostPort(joinAddress(await listNodes(manager))).host : "";

@@ -107,7 +107,8 @@ export function recovery(
   if (state !== true) return `${state}. Next: journalctl -u swarmd, on ${nodeName(node)}`;
   const trouble = troublesOf(node).find(({ Reason }) => !before.conditions.includes(Reason));
   if (trouble) return `${conditionLine(trouble)}. Next: swarm doctor`;
-  // Its tasks have started on other nodes, so the counts would show this only when the last node has lost the share.
+  // Check the network file systems separately. Tasks that need one have started on other nodes, so the task counts
+  // would show its loss only once the last node has lost it too.
   const share = before.shares?.find(
     (path) => !node.Description?.NetworkPaths?.includes(path) && isMounted(swarm, path),
   );

@@ -63,7 +63,8 @@ export async function replaceLostNodes(
       const node = await readNode(api, id);
       if (node.Spec.Role === "manager")
         await writeNode(api, node, { ...node.Spec, Role: "worker" });
-      // The user has said that these machines are lost, so their writers to shared storage are not waited for.
+      // The user has said that these machines are lost. Evict them, so that replacement tasks need not wait for the old
+      // ones, which could otherwise still be writing to shared storage.
       if (node.Status.State !== "ready")
         await send(api, "POST /skep/v1/nodes/evict", { body: { Nodes: [id] } });
       await send(api, "DELETE /nodes/:id", { id, query: { force: 1 } });
@@ -71,7 +72,10 @@ export async function replaceLostNodes(
     });
 }
 
-/** What the repository cannot have. Only the tasks of the lost nodes tell which files were changed, so ask before those are removed. */
+/**
+ * The data that no backup includes, so that the off-site repository cannot restore it. Only the tasks of the lost nodes
+ * tell which files were changed, so call this before those nodes are removed.
+ */
 export async function neverCopied(api: Api): Promise<readonly string[]> {
   return outsideBackups(await send(api, "GET /services"), await send(api, "GET /tasks"));
 }
@@ -111,7 +115,8 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
     !nodes.some(({ ID }) => ID === NodeID) && Users.some(({ HasLeft }) => !HasLeft);
   const { Volumes } = await listVolumes(api, { recorded: true, size: false });
   const awaited = Volumes.filter(isAwaited);
-  // A replica does not wait for an image volume that was empty at the state's backup, so it may have left that already.
+  // Also recover the volumes that images declare, even if their replica has moved on: a replica does not wait for one
+  // that was empty when the swarm's state was backed up.
   const ofImages = Volumes.filter(
     ({ Name, NodeID, Users }) =>
       isImageVolume(Name) && Users.length > 0 && !nodes.some(({ ID }) => ID === NodeID),
@@ -119,7 +124,8 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
   const failures: string[] = [];
   const attempt = async (step: Promise<void>): Promise<void> =>
     void failures.push(...(await failuresOf(work, step)));
-  // A node that was removed before the loss has no replacement node. Its old data must not take the place of a lost node's.
+  // Recover the lost nodes first. A node that was removed before the loss has no replacement node, and its old data
+  // must not take the place of a lost node's.
   const ids = [...new Set([...awaited, ...ofImages].map(({ NodeID }) => NodeID))];
   for (const id of ids.toSorted((a, b) => Number(!replacementFor(a)) - Number(!replacementFor(b))))
     await attempt(

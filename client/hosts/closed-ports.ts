@@ -11,7 +11,7 @@ import { about } from "./until.ts";
 export interface Peer {
   readonly host: Host;
   readonly isManager: boolean;
-  /** The ports of a member are not tried: its `swarmd` has them. */
+  /** Whether the host is in a swarm already. Its ports are then not tested, because its `swarmd` is using them. */
   readonly isMember: boolean;
 }
 
@@ -20,7 +20,7 @@ export interface Network {
   readonly advertiseAddr: string;
   /** The address of the manager that the hosts join; empty if the first peer becomes that. */
   readonly leader: string;
-  /** Those of the traffic of tasks. */
+  /** The UDP ports of the overlay traffic between tasks. */
   readonly udpPorts: readonly number[];
 }
 

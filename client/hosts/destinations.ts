@@ -6,7 +6,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { THIS_HOST } from "./host.ts";
 
-/** A node that an earlier command has reached. */
+/** A node that an earlier command has reached over SSH. */
 export interface KnownNode {
   readonly id: string;
   readonly destination: string;
@@ -32,7 +32,9 @@ export function nodeAddress({ ManagerStatus, Status }: Node): string {
   return ManagerStatus?.Addr ? splitHostPort(ManagerStatus.Addr).host : (Status.Addr ?? "");
 }
 
-/** A node that was reached at its own address is followed when that changes. */
+/**
+ * The SSH login for a known node. If it was reached at its own node address, the login follows changes of that address.
+ */
 function loginAt({ destination, address }: KnownNode, node: Node): SshHost {
   const login = parseSshHost(destination);
   return login.host === address ? { ...login, host: nodeAddress(node) || address } : login;

@@ -40,7 +40,10 @@ const SCRIPT = `
   echo "tcp=$(ports -t)"
   echo "udp=$(ports -u)"`;
 
-/** The package of buildx, by the start of the name of the package that has `docker`. Another one could bring a second engine. */
+/**
+ * The package of buildx, by the prefix of the name of the package that provides `docker`. The buildx package of another
+ * vendor could pull in a second engine.
+ */
 const BUILDX_PACKAGES: Readonly<Record<string, string>> = {
   "docker-ce": "docker-buildx-plugin",
   docker: "docker-buildx",

@@ -30,7 +30,7 @@ async function whileListening(
     if ${listens}; then printf $!; else kill $! 2>/dev/null || true; fi`);
   const end = `if ${listens} && kill ${shellWord(pid)} 2>/dev/null; then printf yes; fi`;
   const result = await attempt().catch(async (error: unknown) => {
-    // A repeated command would find the port in use.
+    // End the listener, or a repeated command would find the port in use.
     await host.run(end).catch(() => {});
     throw error;
   });

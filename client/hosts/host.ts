@@ -119,7 +119,7 @@ async function runCommand(
     const begin = out.indexOf(BEGIN);
     const end = out.lastIndexOf(END);
     if (code === 0 && begin >= 0 && end > begin) return out.slice(begin + BEGIN.length, end);
-    // What the script itself has printed may be secret.
+    // Quote standard output only if the script has not begun, because what the script prints may be secret.
     const printed = begin < 0 ? stderrText(out.slice(-STDERR_KEPT)) : "";
     const ending =
       code === 0

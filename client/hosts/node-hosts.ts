@@ -42,7 +42,8 @@ export async function confirmUnlockKey(
 ): Promise<{ readonly key: string; readonly obstacles: readonly Obstacle[] }> {
   const hasAutolock = (await swarmInfo(manager)).Cluster?.Spec.EncryptionConfig?.AutoLockManagers;
   const key = hasAutolock ? (await send(manager, "GET /swarm/unlockkey")).UnlockKey : "";
-  // The user must have it too: if the command is interrupted, a manager stays locked.
+  // Although the key can be read here, the user must prove to have it: if the command is interrupted, a restarted
+  // manager stays locked.
   if (!hasAutolock || (await askUnlockKey()).trim() === key) return { key, obstacles: [] };
   const obstacle = {
     Subject: "swarm",

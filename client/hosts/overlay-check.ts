@@ -18,7 +18,10 @@ const EXAMINE_MS = 15_000;
 /** The tasks end by themselves after this time, if the command is killed. */
 const SLEEP_SECONDS = "600";
 
-/** A report lists only the first findings of a kind. This one follows them, and counts the rest. */
+/**
+ * A network report lists only the first few findings of each kind. This matches the entry after them, which counts the
+ * rest.
+ */
 const REST = /^\d+ more like these$/;
 
 /**

@@ -32,7 +32,10 @@ const INCOMING = "/usr/local/lib/skep.incoming";
 /** Waits for an installation that an interrupted command has left running. Daemons must not inherit descriptor 9. */
 const LOCK = "exec 9>/run/skep-install.lock; flock 9";
 
-/** A leader of 0.6.0 would return the whole swarm to plain text. */
+/**
+ * Shell code that refuses a package of Skep 0.6.0 or older. A leader of that version would switch the whole swarm's
+ * overlay traffic back to plain text.
+ */
 const REFUSE_PLAIN = `case $version in 0.[0-6].*)
   echo "Skep $version would send the traffic of tasks as plain text, so it was not installed. To go back anyway, first run: ${ENCRYPTION_OFF_COMMAND}" >&2
   exit 1;;

@@ -30,7 +30,10 @@ export interface RemoteHostFacts {
   readonly hasIpvs: boolean;
   /** The engine's own `LocalNodeState`; empty if no engine answers. */
   readonly dockerSwarm: string;
-  /** Whether no part of Docker is installed. The distribution's package could replace an engine that only does not answer. */
+  /**
+   * Whether no part of Docker is installed. An engine that merely does not answer is not missing: installing the
+   * distribution's package could replace it.
+   */
   readonly lacksEngine: boolean;
   /** Whether its `docker` needs the plugin buildx for BuildKit, and lacks it. */
   readonly lacksBuildx: boolean;

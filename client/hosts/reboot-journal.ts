@@ -9,7 +9,9 @@ const LABEL = "skep-reboot";
 export interface Turn {
   readonly nodeId: string;
   readonly before: Baseline;
-  /** The boot that is to end, and the tasks that end with it. Absent while the user's command runs. */
+  /**
+   * The machine's boot id before the reboot, and the tasks that the reboot ends. Absent while the user's command runs.
+   */
   readonly boot?: { readonly id: string; readonly taskIds: readonly string[] };
 }
 
@@ -25,7 +27,7 @@ export interface Progress {
 
 export class RebootJournal {
   readonly #manager: Requests;
-  /** The label as this run has last seen it. */
+  /** The value of the swarm's label as this run has last seen it. */
   #text: string | undefined;
 
   constructor(manager: Requests) {

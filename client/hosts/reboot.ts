@@ -88,7 +88,9 @@ interface Outset {
   readonly key: string;
 }
 
-/** A node's turn is in the journal before its machine is touched, and until it has recovered. */
+/**
+ * One run of `swarm node reboot`. The journal names a node from before its machine is touched until it has recovered.
+ */
 class RebootRun {
   readonly #work: HostWork;
   readonly #manager: Api;
@@ -136,7 +138,10 @@ class RebootRun {
     return this.#rebooted;
   }
 
-  /** Workers show first whether an update is bad. The leader is last, unless this machine has to be. */
+  /**
+   * The order of the reboots. Workers go first, to show whether an update is bad. The leader goes last, followed only
+   * by the machine that runs this command.
+   */
   #rank({ ID, ManagerStatus }: Node): number {
     if (ID === this.#ownId) return 3;
     if (!ManagerStatus) return 0;

@@ -1,4 +1,7 @@
-/** Finds the machines that must be upgraded to the baseline before this release may be installed beside them. */
+/**
+ * Finds the machines whose Skep is older than the baseline, the oldest release that this one can run beside. They must
+ * be upgraded to the baseline first.
+ */
 import type { Node } from "../../contract/api/types.ts";
 import {
   BASELINE_RELEASE,
@@ -15,7 +18,10 @@ export function refuseUnsupportedNodes(nodes: readonly Node[]): void {
     throw unsupportedRelease(`nothing was changed: Skep on ${someNames(found)}`);
 }
 
-/** An installation on a new host is used as it is, so the leader would refuse its swarmd. */
+/**
+ * Refuses a new host with a Skep older than the baseline. An existing installation is not upgraded when the host joins,
+ * so the leader would refuse its swarmd.
+ */
 export function releaseObstacles(
   Subject: string,
   { version }: RemoteHostFacts,

@@ -11,7 +11,7 @@ import { outageLines } from "../views/node-forecast.ts";
 import { readNode } from "../calls/nodes.ts";
 import { listNodes } from "./membership.ts";
 
-/** What the records say of a node that does not answer. */
+/** What the managers have recorded of the data on a node that does not answer. */
 export interface RecordedData extends NodeData {
   /** Sentences on the services that have directories there. */
   readonly outcomes: readonly string[];
@@ -41,7 +41,8 @@ export interface RetireFacts {
 async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["data"]> {
   if (Status.State !== "ready") {
     const loss = await forecastChange(api, ID, { remove: true });
-    // Volumes can be recovered, and have an obstacle of their own.
+    // Only the services with host directories (absolute paths). Volumes can be recovered from backups, and are reported
+    // as a separate obstacle.
     const Services = loss.Services.filter(({ Volumes = [] }) =>
       Volumes.some((name) => name.startsWith("/")),
     );

@@ -18,9 +18,11 @@ import { isOnlyOn } from "../views/only-sets.ts";
 export type Waiver = "--force" | "--gone" | "--leave-backups" | "--leave-data" | "--leave-images";
 
 export interface RetireObstacle extends Obstacle {
-  /** The flag that gives it up. Without one, it has to be solved. */
+  /**
+   * The flag with which the user accepts the obstacle and retires the node anyway. Without one, it has to be solved.
+   */
   readonly waiver?: Waiver;
-  /** What it is about, in words that stay the same while the node is emptied. */
+  /** Identifiers of what the obstacle is about. Unlike its text, they stay the same while the node is emptied. */
   readonly keys: readonly string[];
 }
 
@@ -85,7 +87,8 @@ function leftObstacle(left: LeftData, node: string): RetireObstacle {
     const Remedy = "make room for its whole stack on another node";
     return { Subject: "replicas", Cause, Remedy, waiver: "--force", keys: [`replicas ${Service}`] };
   }
-  // No flag: whoever gives up a cache with --leave-data must not lose a database with it.
+  // No flag waives data whose move is blocked: a user who gives up a cache with --leave-data must not lose a database
+  // with it.
   if (Kind === "blocked") {
     const Remedy = `solve that, if necessary with another node, or remove the service: swarm service rm ${shellWord(Service)}`;
     return { Subject: "data", Cause, Remedy, keys: [`blocked ${Name}`] };
@@ -164,7 +167,10 @@ function downObstacles(facts: RetireFacts, data: RecordedData): readonly RetireO
   ];
 }
 
-/** The forecast is for a drain without data, so it also counts the replicas that will be moved. */
+/**
+ * The replicas that could run on no other node. The forecast (`loss`) assumes that no data is moved, so it also counts
+ * the replicas that will be moved with theirs. Those, and the ones with another obstacle, are subtracted.
+ */
 function replicaObstacles(facts: RetireFacts, data: MovesPlan): readonly RetireObstacle[] {
   const tied = data.Left.filter(({ Kind }) => Kind === "blocked" || Kind === "waits-for-machine");
   const judged = groupBy(
@@ -204,7 +210,10 @@ function backupObstacles(facts: RetireFacts): readonly RetireObstacle[] {
   }));
 }
 
-/** Also for a worker, because it may have been demoted just before. */
+/**
+ * An obstacle if the off-site repository is a directory on a manager's own disk. It applies to a worker too, which may
+ * have been demoted just before.
+ */
 function repositoryObstacles(facts: RetireFacts): readonly RetireObstacle[] {
   if (!facts.isRepositoryLocal) return [];
   const condition = isManager(facts) ? "" : `if ${nodeName(facts.node)} was once a manager, `;
@@ -252,7 +261,10 @@ export function retireObstacles(facts: RetireFacts): readonly RetireObstacle[] {
   ];
 }
 
-/** @param addresses those of each site's name in DNS */
+/**
+ * An obstacle if DNS sends the visitors of a site (a domain that the swarm's proxy serves) to the node.
+ * @param addresses the IP addresses that each site's name resolves to
+ */
 export function dnsObstacles(
   { node }: Pick<RetireFacts, "node">,
   addresses: ReadonlyMap<string, readonly string[]>,

@@ -18,7 +18,10 @@ import { groupBy } from "../../lib/group-by.ts";
 import type { Host } from "./host.ts";
 import { about } from "./until.ts";
 
-/** A node with the first table routes ports in ingress mode in the kernel. With the second, its ports obey the firewall already. */
+/**
+ * A node with the nft table `skep` routes ingress-mode ports in the kernel. On a node with the table `skep-input`,
+ * published ports already obey the host's firewall.
+ */
 const HAS_OVERLAYS = /^table ip skep \{/m;
 const OBEYS = /^table ip skep-input \{/m;
 

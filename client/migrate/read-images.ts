@@ -28,8 +28,9 @@ export async function inspectImage(
 }
 
 /**
- * The other names by which an engine may know an image. A copy does not have its tag. With containerd's store its id is not the pinned one, and
- * only Skep can tell it. Without Skep, the tags of its copies are left.
+ * The other names by which an engine may know an image. An image that Skep has copied between nodes lacks the original
+ * tag. With containerd's image store its id also differs from the pinned one, and only Skep knows that id. If Skep does
+ * not answer, the tags that it gives to its copies can still be tried.
  */
 async function otherNamesOf(reference: string, skep: Api): Promise<readonly string[]> {
   const pinned = pinnedId(reference);
@@ -96,7 +97,8 @@ export async function readImages(
     const users = services.filter((service) => imageOf(service.spec) === reference);
     const hosts = found.flatMap((images) => images.get(reference) ?? []);
     const puller = engines.get(hosts.find(({ isNamed }) => !isNamed)?.hostname ?? "");
-    // The digest of a registry is never the id of an image that has no digests.
+    // Whether the reference pins an image id, which no registry serves. That is certain if it equals the id of an image
+    // without registry digests.
     const isId = hosts.some(
       ({ id, digests }) => id === pinnedId(reference) && digests.length === 0,
     );

@@ -132,7 +132,7 @@ async function namesOfNetworks(
 
 /** The specs of all services, by name, as a snapshot has them. */
 export async function readSpecs(manager: Api): Promise<ReadonlyMap<string, ServiceSpec>> {
-  // In another swarm, the job of a failed init step would run again.
+  // Leave out the jobs that run other services' init steps. In another swarm, that of a failed step would run again.
   const services = (await send(manager, "GET /services")).filter(({ StepOf }) => !StepOf);
   const names = await namesOfNetworks(manager, services);
   return new Map(services.map((one) => [one.Spec.Name ?? one.ID, portableSpec(one, names)]));

@@ -7,7 +7,10 @@ import type { MoveRecord } from "./journal.ts";
 import type { Migration } from "./move.ts";
 import { readAgain } from "./steps/services.ts";
 
-/** The record that reverts an unfinished move to Skep. Once it finishes, Docker's last manager may be gone. */
+/**
+ * The record that reverts an unfinished move to Skep. From the phase `finish` on, Docker's last manager may be gone, so
+ * a new Docker swarm is created instead of returning to the old one.
+ */
 export function reversed(record: MoveRecord): MoveRecord {
   if (record.route === "restore-skep") return { ...record, route: "to-docker", phase: "switch" };
   if (record.route !== "to-skep") return record;

@@ -122,7 +122,7 @@ const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
   switch: [
     [
       "Preparing the hosts",
-      // The first two clean up after an interrupted migration to Skep.
+      // The first two actions clean up after an interrupted migration to Skep.
       (move) => leave(move, all(move), "docker", true),
       promoteLast,
       (move) => setDockerSocket(move, false),
@@ -152,7 +152,7 @@ const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
   ],
 };
 
-/** Docker's last manager still has everything, and Skep has run no service. */
+/** Undoes a move to Skep while Docker's last manager still has all its state, and Skep has run no service. */
 const RESTORE: Readonly<Record<Phase, readonly Step[]>> = {
   prepare: [],
   switch: [],
@@ -165,7 +165,7 @@ const RESTORE: Readonly<Record<Phase, readonly Step[]>> = {
   ],
 };
 
-/** Skep's last manager still has everything, and Docker has run no service. */
+/** Undoes a move to Docker while Skep's last manager still has all its state, and Docker has run no service. */
 const RESTORE_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
   prepare: [],
   switch: [],

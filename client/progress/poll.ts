@@ -9,7 +9,7 @@ const POLL_PERIOD_MS = 200;
 /** How long the swarm may be unavailable while a leader is elected or swarmd restarts. */
 const SILENCE_LIMIT_MS = 30_000;
 
-/** What a browser has too. */
+/** The parts of `Work` that polling needs, all of which are available in browsers too. */
 export type Polling = Omit<Work, "api" | "clock"> & {
   readonly clock: Pick<Clock, "after" | "monotonic">;
 };

@@ -28,7 +28,10 @@ import type { StackWork } from "./steps.ts";
 /** Each is the field of that name in a {@link StackRequest}. */
 export interface DeployOptions {
   readonly resolveImage?: ResolveImage | undefined;
-  /** They are used to look digests up, and stored with the services for their nodes. @default none */
+  /**
+   * The registry logins. They are used to look up digests, and are stored with the services for their nodes.
+   * @default none
+   */
   readonly logins?: RegistryLogins | undefined;
   readonly prune?: boolean | undefined;
   readonly sparesInactive?: boolean | undefined;

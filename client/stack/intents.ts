@@ -7,7 +7,7 @@ import { intentProgress, notRemoved } from "../../contract/views/intent.ts";
 import { ifFound, send, type Requests } from "../api.ts";
 import { polls, type Polling } from "../progress/poll.ts";
 
-/** The address of a request has a size limit. */
+/** The most service IDs in one request, because a URL has a size limit. */
 const IDS_MAX = 200;
 /** A long chain of dependencies is followed this many services at a time. Reading all at each step would cost the square of its length. */
 const WATCHED_MAX = 25;

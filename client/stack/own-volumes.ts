@@ -31,13 +31,16 @@ export interface VolumePlan {
   readonly kept: ReadonlyMap<string, string>;
 }
 
-/** A template that begins with an action would match the volumes of every service. */
+/**
+ * Whether the mount source `source`, which may be a template, can name the volume `name`. A template counts only if
+ * more than the stack's prefix precedes its first action. Otherwise it would match the volumes of every service.
+ */
 const mayName = (stack: string, source: string, name: string): boolean =>
   source === name || (source.indexOf("{{") > `${stack}_`.length && isNamedBy(source, name));
 
 /**
- * As in Compose: the volumes that the files declare, those without a name, and those of images. A directory of the project is
- * not among them, although it is a volume here.
+ * The volumes to delete. As in Compose, they are those that the files declare, those without a name, and those of
+ * images. A bind-mounted directory of the project is kept, although Skep stores it in a volume.
  */
 export function planVolumeRemoval(facts: VolumeFacts): VolumePlan {
   const { stack, described, deployed, staying, recorded, volumes } = facts;
@@ -82,7 +85,7 @@ export function planVolumeRemoval(facts: VolumeFacts): VolumePlan {
       );
     const naming = mounts.filter(({ source }) => mayName(stack, source, copy.Name));
     if (naming.length === 0 && !imageOwners.has(ownerInName(copy.Name))) continue;
-    // After `--data keep`, a name in the files stands for a volume that had none.
+    // A volume without a name also counts as named if `--data keep` has made a name in the files stand for it.
     const hasName =
       naming.some(({ isUnnamed }) => !isUnnamed) ||
       recorded.some(({ Name, Volume }) => Name !== Volume && mayName(stack, Volume, copy.Name));

@@ -24,7 +24,7 @@ interface Described extends Pick<Stack, "name" | "compose"> {
   readonly services: readonly { readonly Name?: string }[];
 }
 
-/** The folder that has given a project its name; undefined if it has another. */
+/** The project's folder, if the project is named after it; otherwise undefined. */
 export function folderOf(
   { name, compose, inputs }: Stack,
   identityOf: IdentityOf,
@@ -108,9 +108,10 @@ async function formerStacks(
 }
 
 /**
- * Before a command for a project that is named after `folder`, and has no services. It would succeed without doing anything.
- * The command may delete volumes, so the user is sent only to a stack that came from this very folder, and has no other by now.
- * Any other likeness is a warning.
+ * A check before a command for a project that is named after `folder` and has no services, where the command would
+ * succeed without doing anything. It may delete volumes, so the user is referred to another stack only if that was
+ * deployed from this very folder, and none of its recorded paths has a Compose file now. Any other likeness gives a
+ * warning.
  * @throws SwarmError `failed-precondition` if its services or its data are in a stack of another name
  */
 export async function mustHaveNoFormerName(

@@ -32,7 +32,7 @@ export async function readStackObjects(api: Api, name: string): Promise<StackObj
 /** The services of a stack that must be there. Throws `not-found`. */
 export async function readStackServices(api: Api, name: string): Promise<readonly Service[]> {
   const services = await send(api, "GET /services", { query: { filters: stackFilters(name) } });
-  // The other objects are read only if they decide, because viewers may not list secrets.
+  // Read the other objects only if there are no services, because viewers may not list secrets.
   if (services.length > 0) return services;
   const objects = await readStackObjects(api, name);
   if (Object.values(objects).every((list) => list.length === 0)) throw notFound("stack", name);

@@ -39,7 +39,9 @@ class ProgramConnection extends Duplex {
     this.#child = child;
     let said = "";
     child.stderr.on("data", (chunk) => (said = (said + String(chunk)).slice(-STDERR_KEPT)));
-    /** The end of what has come before the first response; undefined once that has begun. */
+    /**
+     * The tail of what was printed before the first HTTP response, as by a login shell; undefined once that has begun.
+     */
     let greeting: Buffer | undefined = Buffer.alloc(0);
     child.stdout.on("data", (chunk: Buffer) => {
       const all = greeting ? Buffer.concat([greeting, chunk]) : chunk;
@@ -52,7 +54,7 @@ class ProgramConnection extends Duplex {
     child.once("error", (error) =>
       this.destroy(missingSsh(file, error) ?? new Error(`cannot run ${file}: ${error.message}`)),
     );
-    // An agent would hand out a connection that has only ended.
+    // Destroy the connection when it ends, or the HTTP agent would hand it out again.
     this.once("end", () => this.destroy());
     child.once("close", (code) => {
       const printed = stderrText(greeting?.toString() ?? "");

@@ -78,7 +78,8 @@ export function refused(status: number, body: string, header = ""): SwarmError {
   const sent: ErrorDetails = Object.fromEntries(new URLSearchParams(header));
   const { code, ...details } = sent.reason ? sent : { ...detailsInText(text), ...sent };
   const known = CODES_OF_500.find((one) => one === code) ?? CODE_BY_STATUS[status] ?? "internal";
-  // Only swarmd sends the reason. Docker's text may mean that no release of it has the route.
+  // Only swarmd sends a reason in the header. From Docker, "page not found" need not mean that it is too old: perhaps
+  // no release of it has the route.
   const isTooOld = status === 404 && sent.reason === "unknown-request";
   return new SwarmError(known, isTooOld ? TOO_OLD : withNextStep(text, details), { details });
 }

@@ -72,7 +72,8 @@ async function open(target: Target, options: http.RequestOptions): Promise<http.
   if (!certificates) return http.request(all);
   const { default: https } = await import("node:https");
   const { token, ...files } = certificates;
-  // NODE_TLS_REJECT_UNAUTHORIZED=0, which CI jobs set for other programs, does not switch off a pin.
+  // A token may pin the swarm's CA by its fingerprint. The server is then verified even with
+  // NODE_TLS_REJECT_UNAUTHORIZED=0, which CI jobs set for other programs.
   const strict = pinOf(token ?? "") !== "" && { rejectUnauthorized: true };
   const request = https.request({ ...all, ...files, ...strict });
   if (token !== undefined) request.setHeader("Authorization", `Bearer ${token}`);

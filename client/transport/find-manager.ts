@@ -13,7 +13,7 @@ import { parseEndpoint, type TcpEndpoint } from "./endpoint.ts";
 
 /** How long each manager has to answer. */
 const ANSWER_MS = 5_000;
-/** Certificates of a chain that are compared with the pin. */
+/** How many certificates of a chain are compared with the pin: the SHA-256 fingerprint of the CA in an access token. */
 const CHAIN_MAX = 8;
 
 export interface FoundManager {
@@ -36,7 +36,10 @@ async function handshake(
   }
 }
 
-/** Anybody can present this certificate, so it only tells what to verify the server with. */
+/**
+ * The certificate in the server's chain that matches the pin. Anybody can present it, so it proves nothing: the caller
+ * still has to verify the server against it.
+ */
 async function pinnedRoot(
   endpoint: TcpEndpoint,
   pin: string,

@@ -80,7 +80,8 @@ export function apiOver(target: Target, signal: AbortSignal): Api {
     },
     request: async <T>(call: Call) => {
       const text = await read(await stream(call));
-      // A change has taken effect by now, so it must not be reported as refused.
+      // Check the server's release only after a read. A write has taken effect by now, and must not be reported as
+      // refused.
       if (call.method === "GET") await release.check(call.path);
       return toJson(text, call) as T;
     },

@@ -12,7 +12,7 @@ interface Verdict {
 /** The id of the swarm that a machine manages now. Throws `unavailable` if it does not answer. */
 async function managedSwarm(api: Api, { id, nodeIds }: KnownSwarm): Promise<string | undefined> {
   try {
-    // Every command pays for this, and `GET /info` would wait for the machine's engine.
+    // Try `GET /swarm` first: this runs before every command, and `GET /info` would wait for the machine's engine.
     return (await send(api, "GET /swarm")).ID;
   } catch (error) {
     const isRefusal = isSwarmError(error) && error.details["endpoint"] === undefined;
@@ -72,7 +72,7 @@ export function sshManagers(
     if (kind === "idle") return own;
     const reasons = [...verdicts.values()].map(({ reason }) => `  ${reason}\n`).join("");
     const text = `cannot reach a manager of this context's swarm:\n${reasons}`;
-    // By these, callers tell a missing response from a manager's refusal.
+    // Callers use these details to tell a missing response from a manager's refusal.
     const details = { errno: "", endpoint: first.url };
     if (kind === "foreign")
       throw failedPrecondition(

@@ -6,10 +6,10 @@ import { isErrnoException } from "../../lib/errno.ts";
 import { SYSTEM_SOCKET } from "../../contract/default-paths.ts";
 import type { Endpoint, SshEndpoint, SshHost } from "./endpoint.ts";
 
-/** Seconds until a host that does not answer is given up, and between two signs of life. */
+/** Seconds until a host that does not answer is given up, and between two of ssh's keepalive messages. */
 const ANSWER_SECONDS = 15;
 
-/** ssh ends an open login after this many signs of life that got no answer. */
+/** ssh ends an open login after this many keepalive messages without an answer. */
 const MISSED_SIGNS = 3;
 
 /** How long the machines that are down can delay the first request, if the last one of the context is a manager. */

@@ -24,16 +24,22 @@ export interface LastBackup {
   readonly IsOffsite?: boolean | undefined;
   /** With `none`: when the first scheduled backup is due, if none has been tried. */
   readonly FirstDueAt?: string | undefined;
-  /** With `none`: services that were removed or renamed may have left sets. */
+  /**
+   * With `none`: services that were removed or renamed may have left backup sets (each is one backup of all volumes of
+   * a replica).
+   */
   readonly MayHaveEarlier?: boolean | undefined;
   /** The data without a backup, such as `the volume shop_db`. */
   readonly Unsaved: readonly string[];
 }
 
-/** The last good backups of a volume, one for each set that may have it. */
+/** The times of a volume's last good backups, one for each service whose backup sets may include it. */
 type Saved = readonly string[] | "none" | "not-needed" | "unknown";
 
-/** The services whose sets have the volumes of `service`. With the swarm's schedule, they may be others. */
+/**
+ * The services whose backup sets include the volumes of `service`. Under the swarm's backup schedule, these may be
+ * other services.
+ */
 function coveringServicesOf(
   service: Service,
   named: ReadonlyMap<string, Service>,

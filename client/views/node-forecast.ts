@@ -37,7 +37,10 @@ export function outageLines({ Services }: NodeLoss): readonly string[] {
   return more > 0 ? [...lines.slice(0, LINES_MAX), `and ${more} more`] : lines;
 }
 
-/** {@link outageLines}, after the writers whose successors only an eviction starts. None of those is left out. */
+/**
+ * The lines for evicting a node: a warning for each service that may still write to shared storage there, and whose
+ * replacement starts only after an eviction, followed by {@link outageLines}. The warnings are never truncated.
+ */
 export function evictionLines(loss: NodeLoss): readonly string[] {
   const writers = loss.Services.filter(({ NeedsEviction }) => NeedsEviction).map(
     ({ Name }) =>
@@ -64,7 +67,7 @@ export function movableReplicas({
   );
 }
 
-/** The directories among the data. Skep copies none. */
+/** The host directories among the replicas' data. Skep does not copy those to another node. */
 export function directoriesIn({ Services }: NodeLoss): readonly string[] {
   const all = Services.flatMap(({ Replicas = [] }) => Replicas).flatMap((one) => one.Directories);
   return [...new Set(all)];

@@ -10,14 +10,17 @@ export function isOnlyOn({ StoredOn }: VolumeBackup, nodeId: string): boolean {
 }
 
 export interface KnownSets {
-  /** Of the nodes that have answered, and off-site. */
+  /** The backups on the nodes that have answered, and those in the off-site repository. */
   readonly backups: readonly VolumeBackup[];
   readonly services: readonly Pick<Service, "BackupStatus">[];
   /** The nodes of the swarm. */
   readonly nodeIds: readonly string[];
 }
 
-/** The sets that the swarm loses with the node. Of a node that does not answer, only each replica's latest set is known. */
+/**
+ * The backup sets (each is one backup of all volumes of a replica) that the swarm loses with the node. Of a node that
+ * does not answer, only each replica's latest set is known.
+ */
 export function setsOnlyOn(
   nodeId: string,
   { backups, services, nodeIds }: KnownSets,

@@ -1,6 +1,7 @@
 /**
- * The rows of `swarm status` and the dashboard, with the fields of `swarm status --format json`. Only the managers' findings
- * say that something is wrong; the lists say what there is, and what is starting or stopped.
+ * The rows of `swarm status` and the dashboard, with the fields of `swarm status --format json`. Only the findings of
+ * the managers' health checks say that something is wrong; the lists say what there is, and what is starting or
+ * stopped.
  */
 import { NODES_AND_SERVICES } from "../../contract/api/finding-codes.ts";
 import { FILES_OF_LABEL } from "../../contract/api/labels.ts";
@@ -28,7 +29,9 @@ export interface StatusFacts {
   readonly services: readonly Service[] | undefined;
   readonly nodes: readonly Node[] | undefined;
   readonly sites: readonly Site[] | undefined;
-  /** With `grouped`. */
+  /**
+   * The health report, requested with `grouped`: findings that follow from another are folded into it as its `Effects`.
+   */
   readonly health: Health | undefined;
   readonly stacks: readonly StackRecord[] | undefined;
   readonly offsite: OffsiteReach | undefined;
@@ -100,10 +103,10 @@ export interface Status {
   readonly Unknown: readonly string[];
 }
 
-/** Skep's own service is listed only while something is wrong with it. */
+/** The service of the swarm's own proxy, which is listed only while something is wrong with it. */
 const PROXY_NAME = "skep-proxy";
 
-/** A release and the services that it creates get their times separately. */
+/** A release and the services that it creates get their timestamps separately, so those may differ by this margin. */
 const SAME_COMMIT_MS = 1_000;
 
 const NOTICE_CODES = {
@@ -210,7 +213,10 @@ function isAmong({ Code, Cause }: Finding, backup: LastBackup, record?: StackRec
   );
 }
 
-/** A service knows only its own backups. One that a later release has created, as after `swarm down`, may continue one that has sets. */
+/**
+ * Marks a project without backups as possibly having earlier ones. A service knows only its own backups, but one that a
+ * later release has created, as after `swarm down`, may have a removed predecessor whose backups still exist.
+ */
 function withEarlierSets(
   backup: LastBackup,
   own: readonly Service[],
@@ -235,7 +241,8 @@ const BLINDING: ReadonlySet<string> = new Set(["check-failed", "quorum-lost", "n
 
 function isCurrentIn({ services, sites, health, isOutdated }: StatusFacts): boolean {
   if (!services || !sites || !health || isOutdated) return false;
-  // What was not checked has no code. The doctor also lists there what a role may not read, such as receivers.
+  // An entry of `Unknown` has no code, so match its text. Not every entry counts: the list also names what a role may
+  // not read, such as notification receivers.
   const isUnchecked = health.Unknown?.some((what) => what.includes(NODES_AND_SERVICES));
   return !isUnchecked && !health.Findings.some(({ Code }) => BLINDING.has(Code));
 }
@@ -306,7 +313,7 @@ export function statusOf(facts: StatusFacts): Status {
       ...Services.map((one) => one.Health).filter(
         (one) => one !== NOTED && one.State !== "stopped",
       ),
-      // What is broken elsewhere, such as a disk of its node, has not stopped it yet.
+      // A finding about something else, such as a disk of its node, only warns: it has not stopped the project yet.
       Findings.some(({ Level }) => Level === "broken" || Level === "warning") && WARNED,
       stopped > 0 && !isStopped && PARTLY_STOPPED,
       isStopped ? { State: "stopped", Text: "stopped" } : Findings.length > 0 && NOTED,

@@ -37,7 +37,9 @@ function essential(label: string): string | undefined {
   return optionOf(SERVICE_OPTIONS, label)?.blocksExport;
 }
 
-/** A label, with the names of the containers in it. */
+/**
+ * A label's key for a message. The labels that define init steps and sidecars are followed by those containers' names.
+ */
 function withNames(label: string, spec: MovedService["spec"]): string {
   const names = [...extrasIn(spec)].flatMap(([name, { Name }]) =>
     label === (Name === undefined ? PRE_START_LABEL : SIDECARS_LABEL) ? name : [],
@@ -250,7 +252,7 @@ function serviceNotes(
       "if it stores ids, as Portainer and CapRover do, update them afterwards",
     ],
     [
-      // Docker ignores the label that makes a service sticky.
+      // Clear the labels, because Docker ignores `skep.volume=sticky`, which keeps each replica with its volumes.
       isBack && !isAlone && unpinnedVolumes({ ...spec, Labels: {} }).length > 0,
       "it starts with empty volumes if its host is lost later",
       "add a constraint that names the host",

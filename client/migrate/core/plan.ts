@@ -62,7 +62,9 @@ export function leavingOrder({ nodes, lastManager }: Snapshot): readonly MovedNo
   return nodes.toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** The groups of services that stop one after the other. Those with data may be needed by the others until then. */
+/**
+ * The groups of services that stop one after the other. Those with data stop last, because the others may need them.
+ */
 export function stoppingOrder({ services }: Snapshot): readonly (readonly MovedService[])[] {
   const running = services.filter(({ completions }) => completions === undefined);
   return [running.filter((service) => !hasData(service)), running.filter(hasData)];

@@ -1,4 +1,7 @@
-/** Which hosts have the local volumes of a service, and which of them has the data of a replica. */
+/**
+ * Which hosts have the local volumes of a service, and which of them has the data of a replica. A "copy" is the volume
+ * of a given name on one host.
+ */
 import { localVolumes } from "../../../contract/views/volumes.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { MovedService, VolumeCopy } from "./snapshot.ts";
@@ -58,7 +61,10 @@ export interface Choice {
   readonly slot: number;
 }
 
-/** A replica that has gone on to another host is left alone, and so is data that was left behind before the move. */
+/**
+ * The choices for one service's replicas. It skips a replica that already uses a copy on another host, and does not
+ * supersede data that was left behind before the migration.
+ */
 function choicesFor(
   { name, spec, slots, copies: before = [] }: MovedService,
   known: KnownCopies,
@@ -73,7 +79,8 @@ function choicesFor(
     const hasRival = (volume: string): boolean =>
       elsewhere.some((copy) => copy.volume === volume && copy.users?.length === 0) &&
       !before.some((copy) => copy.volume === volume && copy.state === "left-behind");
-    // No task tells the new swarm whose data this is, so it would be neither moved nor backed up.
+    // A service without replicas has no task that tells the new swarm whose data this is. Without a choice, the copy
+    // would be neither moved nor backed up.
     const isUnclaimed =
       spec.Mode?.Replicated?.Replicas === 0 &&
       !current.some(isUsed) &&

@@ -39,13 +39,14 @@ async function connect(
   }
 }
 
-/** Connects them to the networks of the new swarm. A failure does not hold up the move. */
+/** Connects the containers to the networks of the new swarm. A failure does not hold up the move. */
 export async function connectContainers(move: Migration): Promise<void> {
   for (const one of move.snapshot.containers) {
     if ((await isConnected(move, one)) !== false) continue;
     const failure = await connect(move, one, one.endpoint);
     if (failure === "") continue;
-    // A task or a node may have its address by now. Whether a user chose it is unknown: those from Skep look the same.
+    // A task or a node may have taken the container's old address, so try again with a new one. The user is told, since
+    // an address that a user chose cannot be told from one that Skep assigned.
     const isRenumbered = (await connect(move, one, { ...one.endpoint, IPAMConfig: null })) === "";
     const state = isRenumbered ? "has a new address on" : "is not connected to";
     move.problems.push(

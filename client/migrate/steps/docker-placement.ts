@@ -31,9 +31,9 @@ export function withReplicas(spec: ServiceSpec, Replicas: number): ServiceSpec {
 interface Growing {
   readonly service: MovedService;
   replicas: number;
-  /** Whether the last of them may still be placed on any active node. */
+  /** Whether the newest replica has yet to start, so that Docker may still place it on any active node. */
   isOpen: boolean;
-  /** The ids of the tasks that predate the request. Docker keeps those of an earlier attempt. */
+  /** The ids of the tasks that existed before the last scale-up. Docker keeps those of an earlier attempt. */
   earlier: ReadonlySet<string>;
 }
 
@@ -84,8 +84,9 @@ async function scale(move: Migration, manager: Api, { service, replicas }: Growi
 }
 
 /**
- * Takes back the last replica, which Docker would otherwise start on another host, with an empty volume. Docker scales down
- * on the host with the most replicas. If that is another one, only 0 is sure to remove the right replica.
+ * Takes back the last replica, which Docker would otherwise start on another host, with an empty volume. Docker scales
+ * down on the host with the most replicas. If that is not the last replica's host, only scaling to 0 is sure to remove
+ * it.
  */
 async function withdraw(move: Migration, manager: Api, one: Growing): Promise<void> {
   const hosts = one.service.slots.slice(0, one.replicas);

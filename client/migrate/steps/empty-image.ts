@@ -4,7 +4,7 @@ import type { Migration } from "../move.ts";
 
 const IMAGE = "skep-migrate:empty";
 
-/** Creates it where it is missing, and returns its id. */
+/** Creates the empty image if the host lacks it, and returns its id. */
 export async function emptyImage(host: Host): Promise<string> {
   const script = `docker image inspect --format '{{.Id}}' ${IMAGE} 2>/dev/null || head -c 1024 /dev/zero | docker import - ${IMAGE}`;
   return (await host.run(script)).trim();

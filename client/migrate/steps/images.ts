@@ -9,7 +9,10 @@ import type { Migration } from "../move.ts";
 import { inspectImage, readImages } from "../read-images.ts";
 import { callTo } from "../../api.ts";
 
-/** The archive has the name, because an engine with another image store gives the image another id. */
+/**
+ * Copies an image between hosts. It is tagged first and saved by that name, because an engine with another image store
+ * gives the image another id.
+ */
 async function copyImage(
   move: Migration,
   name: string,

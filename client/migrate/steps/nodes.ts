@@ -35,7 +35,8 @@ async function factsOf(move: Migration, node: MovedNode): Promise<RemoteHostFact
 function addresses(move: Migration, { address }: MovedNode, port: number): object {
   const all = address.includes(":") ? "[::]" : "0.0.0.0";
   return {
-    // A forced new cluster would treat 0.0.0.0:2377 as a client's default, and keep its port.
+    // Omit the usual port. With `ForceNewCluster`, 0.0.0.0:2377 counts as the client's default, and the manager would
+    // keep its current port.
     ListenAddr: port === MANAGER_PORT ? all : `${all}:${port}`,
     AdvertiseAddr: hostPortText({ host: address, port }),
     DataPathAddr: move.record.settings.dataPathAddr,
@@ -207,7 +208,8 @@ export async function restoreAvailability(move: Migration): Promise<void> {
 export async function restoreRoles(move: Migration): Promise<void> {
   const ids = await move.newNodeIds();
   const manager = move.api(move.last, move.target);
-  // The last manager comes first, and takes over from a first one that may become a worker again.
+  // The old swarm's last manager gets its role first. The other roles are then changed through it, because the new
+  // swarm's first manager may become a worker again.
   for (const node of leavingOrder(move.snapshot).toReversed()) {
     const { Role } = node.spec;
     const change = (spec: NodeSpec): NodeSpec => ({ ...spec, Role });

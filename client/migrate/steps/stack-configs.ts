@@ -25,7 +25,10 @@ function withoutStack(file: MovedFile): MovedFile {
   return stackConfigOf(file.Name, file.Labels) ? { ...file, Labels } : file;
 }
 
-/** The configs to create in the new swarm. A move that is undone does not find those that Skep has converted already. */
+/**
+ * The configs to create in the new swarm. When a move to Skep is undone, those that Skep has already turned into stack
+ * records no longer exist, and are left out with a warning.
+ */
 export async function configsToCopy(move: Migration): Promise<readonly MovedFile[]> {
   const configs = currentConfigs(move);
   if (move.target === "skep") return configs.map(withoutStack);

@@ -28,7 +28,7 @@ async function readTasks(manager: Api): Promise<(service: MovedService) => reado
 
 const runs = (task: Task): boolean => isWanted(task) && task.Status.State === "running";
 
-/** Those that have failed are reported already. */
+/** The services without those that have failed to start, which are reported already. */
 const startedServices = ({ snapshot, failedServices }: Migration): readonly MovedService[] =>
   snapshot.services.filter(({ name }) => !failedServices.has(name));
 

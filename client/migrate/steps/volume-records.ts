@@ -1,4 +1,7 @@
-/** Makes Skep's records of volumes agree with what the move knows. No data is touched. */
+/**
+ * Makes Skep's records of volumes agree with what the migration knows. The records say which copy of a volume (the
+ * volume of that name on one node) is current. No data is touched.
+ */
 import { removeVolume } from "../../calls/inventory.ts";
 import { listNodes } from "../../hosts/membership.ts";
 import { about } from "../../hosts/until.ts";
@@ -25,7 +28,8 @@ export async function forgetFormerNodes(move: Migration): Promise<void> {
 
 /** Makes the copy that each replica has used the current one. The copies that no replica uses become superseded. */
 export async function chooseVolumes(move: Migration): Promise<void> {
-  // A choice would supersede the copy of a service that is still missing. The next attempt makes it.
+  // Choosing now could supersede the copy of a service that has failed to start. The next attempt of the migration
+  // chooses instead.
   if (move.failedServices.size > 0) return;
   const { signal, onStep, onWarning } = move.work;
   const api = await move.newManager();
