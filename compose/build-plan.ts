@@ -1,11 +1,11 @@
-/** Decides which builds are one, and which must wait for others. */
+/** Decides which services can share one build, and which builds must wait for others. */
 import { listedName } from "../contract/api/image.ts";
 import { optionValues, type Build } from "./build.ts";
 import { baseImages, buildKitFeature } from "./dockerfile.ts";
 
 /** One run of `docker build`. */
 export interface BuildJob {
-  /** Its options have the further names, and the images of the services that are its contexts. */
+  /** Its options include `--tag` for the image's other names, and name images in place of `service:` build contexts. */
   readonly build: Build;
   /** The names that services have for the image, beginning with that of `build`. */
   readonly images: readonly string[];

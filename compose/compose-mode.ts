@@ -1,4 +1,7 @@
-/** What a service gets in Compose mode beyond its file: the names that Compose gives it, and safe defaults. */
+/**
+ * What a service gets in Compose mode (the rules of `swarm up`) beyond its file: the names that Compose gives it, and
+ * safe defaults.
+ */
 import { withContainer } from "../contract/api/extra-containers.ts";
 import { writesData } from "../contract/bind-mount.ts";
 import { DEFAULTS } from "../contract/defaults.ts";
@@ -50,7 +53,10 @@ export function keepsToOneMachine({ Labels }: ServiceSpec): boolean {
   return Labels?.["skep.affinity"] === `${STACK_LABEL}=${Labels?.[STACK_LABEL]}`;
 }
 
-/** Compose never ends a container for its health. Failed checks do not count until the first success, or an update's deadline. */
+/**
+ * Compose never ends an unhealthy container, but a swarm does. So the health check gets a start period of at least the
+ * default deadline of an update: until then, failed checks do not count before the first success.
+ */
 function withPatience(container: ServiceSpec): ServiceSpec {
   const { Healthcheck: check = {} } = container.TaskTemplate.ContainerSpec ?? {};
   if (check.Test?.[0] === "NONE") return container;
@@ -101,7 +107,8 @@ export function withComposeDefaults(
 ): readonly ServiceSpec[] {
   const together = all.some(needsOneMachine) && { "skep.affinity": `${STACK_LABEL}=${stack}` };
   return specs.map((spec) => {
-    // A drain or a lost node would otherwise take the others away from the service that has to stay.
+    // Services with one replica are also made sticky (they wait for their node) if the stack must stay on one machine.
+    // A drain or a lost node would otherwise take them away from the service that has to stay.
     const follows =
       together &&
       spec.Labels?.["skep.affinity"] === undefined &&

@@ -78,7 +78,7 @@ class Printer {
     return isExact && typeof value.value !== "string" ? value.value : this.#text(value.text);
   };
 
-  /** The output is read as a Compose file again. */
+  /** Escapes `$` after interpolation, because the output may be read as a Compose file again. */
   #text(text: string): string {
     return this.#steps.interpolate ? text.replaceAll("$", () => "$$") : text;
   }
@@ -89,7 +89,10 @@ class Printer {
     return this.#text(stays ? path : this.#sources.pathOf(path, value.at));
   }
 
-  /** It stays relative, to the project's folder: an absolute path is one of the nodes. */
+  /**
+   * The source of a bind mount. A relative one stays relative, to the project's folder, because an absolute path would
+   * mean a path on the nodes.
+   */
   #mounted(value: Value, path: string): string {
     const isOwn = !/^([/~\\$]|[A-Za-z]:)/.test(path) && this.#steps.pathResolution;
     if (!isOwn) return this.#text(path);
@@ -112,7 +115,7 @@ class Printer {
     if (text.startsWith(".") && text.includes(":")) {
       const at = text.indexOf(":");
       const source = this.#mounted(item, text.slice(0, at));
-      // Only the short form has a missing directory created.
+      // Keep the short form: only with it is a missing directory created.
       return source + this.#text(text.slice(at));
     }
     const use =

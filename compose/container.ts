@@ -72,7 +72,7 @@ export function containerSpec(
         ConfigID: "",
         ConfigName: name,
       })),
-      // The runtime reads it; there is no such file in the container.
+      // The config with the credential spec is read by the runtime, and is not mounted as a file in the container.
       ...(credentialConfig
         ? [{ Runtime: {}, ConfigID: "", ConfigName: credentialConfig.name }]
         : []),

@@ -22,7 +22,10 @@ export function strictest(entries: readonly string[]): string {
   return [...byName.values()].join(",");
 }
 
-/** `depends_on` as the label that makes the swarm start services in order. A sidecar stands for its owner. */
+/**
+ * `depends_on` as the label that makes the swarm start services in order. A sidecar stands for its owner, the service
+ * in whose tasks it runs.
+ */
 export function dependenciesOf(key: string, service: Section, context: ServiceContext): string {
   const value = service.value("depends_on");
   const gate = (name: string, condition = "started"): readonly string[] => {

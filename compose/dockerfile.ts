@@ -18,7 +18,7 @@ const QUOTED = /(?<!<<-?)(?<=\s|=)(?:"(?:[^"\\]|\\.)*"|'[^']*')/g;
 const VARIABLE = /\$(?:(\w+)|\{(\w+)(?::?-([^}]*))?\})/g;
 /** The legacy builder leaves these arguments empty. */
 const PLATFORM_ARGUMENT = /(?<=^|\s|\$\{?)(?:TARGET|BUILD)(?:PLATFORM|OS|ARCH|VARIANT)(?=$|[\s}/])/;
-/** Many files name it without using anything that it adds. */
+/** Docker's standard `# syntax=` frontend. Many files name it without using anything that needs BuildKit. */
 const USUAL_SYNTAX = /(?:^|\/)docker\/dockerfile(?:[:@]|$)/;
 const LEGACY_FLAG = /^--(?:from|chown)=/;
 
@@ -101,7 +101,8 @@ export function baseImages(
   const images = new Set<string>();
   for (const stage of needed)
     for (const source of stage.sources) {
-      // A name that is not known may be that of any stage, and that of a later stage may be an image's.
+      // A source with an unresolved variable may name any stage. A name that matches only a later stage may also be an
+      // image's.
       const meant = stages.filter(
         ({ name }, at) =>
           source.includes("$") || name === source.toLowerCase() || `${at}` === source,

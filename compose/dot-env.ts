@@ -84,7 +84,10 @@ function unescaped(text: string): string {
   );
 }
 
-/** What follows a `$` may be the rest of a password. Only a well-formed `${NAME}` is surely meant as a variable. */
+/**
+ * Reports a problem in a value without quoting the value, since what follows a `$` may be the rest of a password. Only
+ * a well-formed `${NAME}` is surely meant as a variable, and is named.
+ */
 function addUnquoted(problem: Problem, name: string, raw: string, problems: Problems): void {
   const { level, at, reason, message } = problem;
   const advice = "For a dollar sign, write $$ or put the value in single quotes";

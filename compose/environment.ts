@@ -5,7 +5,10 @@ import type { Place } from "./problems.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 
-/** In Compose, the variables of an `include` reach neither an `env_file` nor a mapping's `NAME: null`. */
+/**
+ * A place whose variables are those of the main file. In Compose, the variables of an `include` reach neither an
+ * `env_file` nor a mapping's `NAME: null`.
+ */
 const inMainFile = (at: Place): Place => ({ ...at, file: "" });
 
 type Context = Pick<
@@ -13,7 +16,9 @@ type Context = Pick<
   "variable" | "givenVariable" | "problems" | "isCompose" | "readText"
 >;
 
-/** Those of `env_file` and `environment`. One without a value takes the caller's, or is null if that is unset. */
+/**
+ * The variables of `env_file` and `environment`. One without a value takes the caller's, or is null if that is unset.
+ */
 export function variablesOf(
   service: Section,
   context: Context,
@@ -53,7 +58,10 @@ export function environmentOf(service: Section, context: ServiceContext): readon
   return entries;
 }
 
-/** Braces are the application's own, unless they name something that a swarm fills in. */
+/**
+ * Escapes `{{` so that the swarm does not expand it as a template, unless the entry refers to a field of `.Service`,
+ * `.Task` or `.Node`. Other braces are the application's own.
+ */
 function withoutOtherTemplates(entry: string): string {
   return /\{\{[^}]*\.(Service|Task|Node)\./.test(entry)
     ? entry
@@ -104,7 +112,8 @@ function fileEntries(
   }
   return readEnvFile(text).flatMap((entry): readonly FileEntry[] => {
     const at = { file: path, line: entry.line, column: 1 };
-    // "docker stack" refuses blanks in a name, so Compose's reading is the only one.
+    // Accept `export NAME=…` and `NAME = …` as Compose does. "docker stack" refuses blanks in a name, so it has no
+    // conflicting reading of these lines.
     const line = entry.text.replace(/^export\s+(?=[^\s=])/, "").replace(/^([^\s=]+)\s+=\s*/, "$1=");
     const [, name = "", value] = /^([^=]*)(?:=(.*))?$/s.exec(line) ?? [];
     if (value === undefined) return [{ name: name.trimEnd(), value: null }];

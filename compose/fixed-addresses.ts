@@ -1,4 +1,7 @@
-/** `ipv4_address` and `ipv6_address` in Compose mode. Mistakes are found here, before a network is created. */
+/**
+ * `ipv4_address` and `ipv6_address` in Compose mode (the rules of `swarm up`). Mistakes are found here, before a
+ * network is created.
+ */
 import type { ServiceSpec } from "../contract/api/service-types.ts";
 import type { Network } from "../contract/api/types.ts";
 import {
@@ -33,7 +36,10 @@ function whyWithoutEffect(key: AddressKey, network: StackNetwork, { Mode }: Serv
   return key === "ipv6_address" && !network.create.EnableIPv6 ? "without enable_ipv6" : "";
 }
 
-/** Why the network cannot give the address. The managers judge one that may have been created elsewhere. */
+/**
+ * Why the network cannot give the address; empty if it can. For a network that may have been created outside the stack,
+ * and has no subnet in the files, the check is left to the managers.
+ */
 function refusalOf(address: string, network: StackNetwork, stack: string): string {
   const subnets = subnetsOf(network);
   const isOwn = !network.isExternal && network.name.startsWith(`${stack}_`);
@@ -87,7 +93,10 @@ function ask(
   askedAddresses.push({ address, network: network.name, service: spec.Name ?? "" });
 }
 
-/** `spec` with the label for its fixed addresses. That is no part of its tasks, so it replaces none. */
+/**
+ * `spec` with the label for its fixed addresses. The label is not part of the task template, so changing it replaces no
+ * task.
+ */
 export function withFixedAddresses(
   spec: ServiceSpec,
   service: Section,

@@ -133,7 +133,7 @@ function readableText(text: string, path: string, strings: ReadonlySet<string>):
     const profile = JSON.stringify(JSON.parse(text));
     if (strings.has(`Profile=${Buffer.from(profile).toString("base64")}`)) return text;
   } catch {
-    // It has lines of KEY=value.
+    // The text is not JSON, so it is read as lines of KEY=value below.
   }
   const lines = linesOf(text).flatMap((line) => {
     const [name, value = ""] = labelOfLine(line) ?? [];

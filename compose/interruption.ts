@@ -7,13 +7,19 @@ import { startsFirst } from "../contract/views/mode.ts";
 import { writesOf } from "../contract/views/storage.ts";
 import { claimsNode } from "./compose-mode.ts";
 
-/** The targets of the writable files for which the managers stop the service first, whatever its order. */
+/**
+ * The targets of the writable mounted files because of which the managers update the service stop-first, whatever its
+ * update order says.
+ */
 function filesThatStopFirst(spec: ServiceSpec): readonly string[] {
   if (spec.Labels?.["skep.volume"] === "start-empty") return [];
   return writableIn(spec).flatMap(({ volume, target }) => (volume === "" ? [] : target));
 }
 
-/** Whether the service starts first, as far as its spec shows. Only a node knows the volumes of its image. */
+/**
+ * Whether the service is updated start-first, as far as its spec shows. A volume that its image declares also makes it
+ * stop-first, but only a node knows those.
+ */
 export function seemsToStartFirst(spec: ServiceSpec): boolean {
   return startsFirst(spec) && filesThatStopFirst(spec).length === 0;
 }
@@ -53,7 +59,8 @@ export function interruptionNote(
   if (!hasClients(spec) && !isNeeded) return undefined;
   const replicas = Mode?.Replicated ? (Mode.Replicated.Replicas ?? 1) : 0;
   const count = Mode?.Global ? runningCount : replicas;
-  // No other task answers at a port in host mode.
+  // Other replicas cover the gap if not all are updated at once, except at a port in host mode, where no other task
+  // answers.
   const isCovered =
     count > (UpdateConfig?.Parallelism || Infinity) &&
     ports.every(({ PublishMode }) => PublishMode !== "host");

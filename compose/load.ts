@@ -49,7 +49,7 @@ export interface Stack {
   readonly name: string;
   /** The specified Compose files, verbatim. Empty if one of them contains a secret. */
   readonly files: readonly ComposeFile[];
-  /** What they took from their surroundings, without secrets. */
+  /** The variables and other files that the Compose files used, without secret values. */
   readonly inputs?: StackInputs;
   readonly services: readonly ServiceSpec[];
   /** The active services of the files that this deployment leaves as they are. @default none */
@@ -60,7 +60,10 @@ export interface Stack {
   readonly keys?: ReadonlyMap<string, KeyFacts>;
   /** The sources of bind mounts in the short form. */
   readonly shortPaths?: ReadonlySet<string>;
-  /** The fixed addresses that services lack. @default none */
+  /**
+   * The fixed addresses that the files ask for but services cannot have, each with its problem.
+   * @default none
+   */
   readonly refusedAddresses?: readonly RefusedAddress[];
   /** The images to build, if that was asked for. */
   readonly builds?: readonly Build[];
@@ -72,7 +75,10 @@ export interface Stack {
   readonly networks: readonly StackNetwork[];
   readonly secrets: readonly StackFile[];
   readonly configs: readonly StackFile[];
-  /** Set in Compose mode: the directories that have become volumes, and what has become of each relative path. */
+  /**
+   * Set in Compose mode (the rules of `swarm up`): the project's directories that have become volumes, and what has
+   * become of each relative bind mount.
+   */
   readonly compose?: Pick<Relocated, "directories" | "notes" | "writable"> & {
     readonly plain: PlainCopies;
     /** What {@link withVolumes} begins with. Its services still have their relative bind mounts. Absent unless a file is `writable`. */
@@ -208,7 +214,8 @@ function readStack(
     stack,
     problems,
     budget,
-    // Compose has no such flag. The manager still refuses operators.
+    // Compose has no `--allow-privileged`, so it is the default in Compose mode. The manager still refuses such keys
+    // from users with the role operator.
     allowPrivileged: options.allowPrivileged ?? project !== undefined,
     isCompose,
     otherNamesOf: (key) => (otherNames && (owners.get(key) ?? key) === key ? otherNames(key) : []),
@@ -247,7 +254,7 @@ function readStack(
   });
   const services = withSidecars(read, around);
   const plain = services.map(({ spec }) => withImageLabels(spec));
-  // Each reading counts against the budget.
+  // Cache the contents, because each read of a file counts against the budget.
   const contents = new Map<string, Uint8Array | undefined>();
   const paths: PathContext | undefined = project && {
     stack,

@@ -136,7 +136,7 @@ function contentOf(value: Value): string {
 }
 
 function mergeLists(key: string, base: List, over: List, context: Context): List {
-  // Only the later file's subnets remain.
+  // In `ipam.config`, only the later file's subnets remain, each merged with the earlier entry for the same subnet.
   if (context.isCompose && key === "config") {
     const known = new Map(base.items.map((item) => [fieldOf(item, "subnet"), item]));
     const earlier = (item: Value): Value => known.get(fieldOf(item, "subnet")) ?? item;
@@ -171,7 +171,7 @@ export function merge(base: Value, over: Value, context: Context, key = ""): Val
   // `external: true` keeps the name in an earlier `external: { name: x }`.
   if (isCompose && key === "external" && fieldOf(base, "name") && textOf(over) === "true")
     return base;
-  // The entries of a list are read again for their keys.
+  // Count a list against the budget again, because a merge reads all of its entries for their keys.
   if (base.kind === "list" || key === "extra_hosts") counted(base, budget, over.at);
   const [before, after] = [base, over].map((one) => asList(key, asMapping(key, one, isCompose)));
   if (before?.kind === "mapping" && after?.kind === "mapping") {

@@ -11,7 +11,10 @@ import type { ServiceContext } from "./service-context.ts";
 const PROPAGATIONS = ["rprivate", "private", "rshared", "shared", "rslave", "slave"];
 /** The options of the short form that take effect. */
 const OPTIONS = ["ro", "rw", "nocopy", ...PROPAGATIONS];
-/** Those that restrict nothing. Docker's tools ignore all others too, even `noexec` and a misspelt `ro`. */
+/**
+ * The options that have no effect and restrict nothing, so a warning is enough. Any other is refused, although Docker's
+ * tools ignore even `noexec` and a misspelt `ro`.
+ */
 const WITHOUT_EFFECT = ["z", "Z", "cached", "delegated", "consistent", "exec", "suid", "dev", "U"];
 const TYPES = ["volume", "bind", "tmpfs", "npipe", "cluster", "image"];
 /** The colon after the drive letter of a Windows path is not a separator. */
@@ -187,7 +190,8 @@ function toMount(
   if (type === "image")
     return mount(use.source, subpath === undefined ? {} : { ImageOptions: { Subpath: subpath } });
   if (use.source === "" && context.isCompose) {
-    // Compose hands a volume without a name on to the container's successor. Data is found by this name, so it must never change.
+    // Compose passes an anonymous volume on to the container's successor, so it gets a name here. Data is found by this
+    // name, so the naming scheme must never change.
     const owner = service.path.replace(/^services\./, "").replaceAll(/[^\w.-]/g, "-");
     const name = `${context.stack}_${owner}${unnamedSuffix(target)}`;
     context.problems.warn(at, `the volume at ${target} has no name, so it is kept as ${name}`);

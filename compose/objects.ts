@@ -152,7 +152,10 @@ function readSubnet(section: Section): object {
   return subnet;
 }
 
-/** A bridge is what an overlay is on one machine. Tasks could not use a real one, which only the manager's engine would have. */
+/**
+ * Turns a bridge network into an overlay, its equivalent across machines. Tasks could not use a real bridge, which only
+ * the manager's engine would have.
+ */
 function forSwarm(driver: Driver | undefined, section: Section): Driver | undefined {
   const isOverlay = ["bridge", "overlay"].includes(driver?.Name ?? "overlay");
   const why = isOverlay ? wrongOverlayOptions(driver?.Options) : undefined;

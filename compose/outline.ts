@@ -74,7 +74,8 @@ export function loadOutline(files: readonly ComposeFile[], options: OutlineOptio
   const sources = new SourceFiles(options, problems, new Budget());
   const merged = sources.read(files, options);
   problems.throwErrors();
-  // A deployment reports what is wrong with a service. That must not keep a user from stopping it or reading its log.
+  // Ignore problems in the services. A deployment reports them, but they must not keep a user from stopping a service
+  // or reading its log.
   const root = merged && new Section(withoutResets(merged), "", new Problems());
   const sections = root?.sections("services") ?? new Map<string, Section>();
   const all = root?.value("services");

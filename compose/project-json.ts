@@ -13,7 +13,7 @@ export function projectJson(stack: Stack): string {
   const sent = { ...rest, warnings: [] };
   const contents = new Map<Uint8Array, number>();
   const project = JSON.stringify(sent, function (this: object, key, json) {
-    // A Buffer has been converted by now.
+    // Read the original value: in `json`, a Buffer has already been converted by its `toJSON`.
     const value: unknown = Reflect.get(this, key);
     if (value instanceof Map || value instanceof Set) return [...value];
     if (!(value instanceof Uint8Array)) return json;

@@ -1,8 +1,9 @@
 /**
- * In Compose mode, relative paths do not refer to the nodes. Files and read-only directories travel with the release, as
- * secrets, because viewers can read configs and such files often have passwords. Writable directories become volumes,
- * and so do files that cannot travel or are declared to be data. Any other file gets its volume from the node on which a task
- * changes it (contract/file-volume.ts).
+ * Replaces bind mounts of relative paths in Compose mode (the rules of `swarm up`), where they mean the project's
+ * folder and not the nodes. Files and read-only directories are "sent along": deployed as secrets, because viewers can
+ * read configs and such files often have passwords. Writable directories become volumes, and so do files that cannot be
+ * sent along or are declared to be data. Any other writable file gets a volume from the node on which a task changes it
+ * (contract/file-volume.ts).
  */
 import { basename, join, relative } from "node:path/posix";
 import { mapContainers, withContainer } from "../contract/api/extra-containers.ts";
@@ -41,7 +42,10 @@ export interface ProjectFile {
   readonly Mode: number;
   readonly UID: number;
   readonly GID: number;
-  /** Set for a file that is empty, or too large for a secret. Absent before format 4. */
+  /**
+   * Set for a file that is empty, or too large for a secret. Absent before format 4 of the stored Compose files
+   * (stored-compose.ts).
+   */
   readonly Size?: "empty" | "large";
 }
 
@@ -54,12 +58,18 @@ export interface Project {
   readonly kindOf: (path: string) => PathKind | undefined;
   /** The files at or below `path` but not below `except`, sorted. It may stop after more than {@link PROJECT_FILES_MAX}. */
   readonly filesIn: (path: string, except: readonly string[]) => readonly ProjectFile[];
-  /** The same for directories. Undefined for a path that was kept before format 4, which therefore gets plain copies. */
+  /**
+   * Like `filesIn`, for directories. Undefined for a path that was stored before format 4. Its files then become plain
+   * read-only copies, without their exact owners and modes.
+   */
   readonly directoriesIn?: (
     path: string,
     except: readonly string[],
   ) => readonly ProjectFile[] | undefined;
-  /** The same for the paths that are neither, such as pipes and links that lead nowhere. @default none */
+  /**
+   * Like `filesIn`, for the paths that are neither files nor directories, such as pipes and dangling links.
+   * @default none
+   */
   readonly othersIn?: (path: string, except: readonly string[]) => readonly string[];
   /** @default no path is a symbolic link */
   readonly isLink?: (path: string) => boolean;
@@ -90,7 +100,10 @@ export interface PathContext {
   readonly project: Project;
   /** The sources of bind mounts that were written as relative paths. */
   readonly relativePaths: ReadonlyMap<string, Place>;
-  /** Those of services whose profiles are off. They count, so that a directory is the same thing with any profiles. */
+  /**
+   * The mounts of services whose profiles are off. They count too, so that whether a directory becomes a volume does
+   * not depend on the active profiles.
+   */
   readonly inactiveMounts: readonly Mount[];
   readonly readFile: (path: string, at: Place) => Uint8Array | undefined;
   readonly problems: Pick<Problems, "error">;
@@ -138,7 +151,7 @@ const TOO_MUCH = "build it into an image, or mount an absolute path of the nodes
 /** A swarm stores no empty secret, but a template can yield one. */
 const EMPTY_FILE = { data: Buffer.from('{{""}}'), templating: { Name: "golang" } };
 
-/** As the engine creates it for Compose. */
+/** The owner and mode of a directory that does not exist, as the engine would create it for Compose. */
 const MISSING_DIRECTORY: ProjectFile = { Path: "", Mode: 0o755, UID: 0, GID: 0 };
 
 const isWithin = (path: string, dir: string): boolean => !/^\.\.(\/|$)/.test(relative(dir, path));
@@ -164,7 +177,10 @@ class Relocation {
   readonly writable = new Map<string, SentFile>();
   /** The outermost writable directories, with their subpaths. Whatever is mounted from within one shares its volume. */
   readonly #roots: ReadonlyMap<string, Set<string>>;
-  /** The files that are in a volume, each with its root. A file outside the writable directories is its own. */
+  /**
+   * The files that are in a volume, each with the path of that volume's root. A file outside the writable directories
+   * is its own root.
+   */
   readonly #dataFiles = new Map<string, string>();
   readonly #used = new Set<string>();
   readonly #context: PathContext;
@@ -295,7 +311,8 @@ class Relocation {
 
   #volumeOf(root: string, isFile: boolean = this.#dataFiles.has(root)): string {
     const name = volumeNameOf(this.#context.stack, relative(this.#context.directory, root));
-    // While the file was missing, its path may have got the volume of a directory.
+    // A file's volume has a suffix, because a volume for a directory may have been created for the same path while the
+    // file was missing.
     return isFile ? `${name}.file` : name;
   }
 

@@ -1,4 +1,7 @@
-/** Apart from document.ts, so that only what parses a file loads the package `yaml`. */
+/**
+ * Parses YAML into the values of document.ts. It is a separate module so that only code that parses a file loads the
+ * package `yaml`.
+ */
 import {
   isAlias,
   isMap,

@@ -9,7 +9,10 @@ export interface AskedAddress {
   readonly service: string;
 }
 
-/** Why a service cannot have an address. That is an error unless the service is deployed. */
+/**
+ * Why a service cannot have the fixed address that it asks for. That is an error, unless the service is already
+ * deployed and would lose no address.
+ */
 export interface RefusedAddress {
   readonly service: string;
   readonly problem: Problem;

@@ -33,7 +33,10 @@ export function withImageLabels(spec: ServiceSpec): ServiceSpec {
   return { ...spec, Labels };
 }
 
-/** The spec of a service in Docker's JSON: what `docker stack deploy` sends, the gates of `depends_on`, and the keys of `keys/`. */
+/**
+ * The spec of a service in Docker's JSON: what `docker stack deploy` sends, plus the dependencies of `depends_on` and
+ * the keys that `docker stack` ignores (`keys/`).
+ */
 export function serviceSpec(
   key: string,
   service: Section,
@@ -98,7 +101,8 @@ export function serviceSpec(
   if (unknown) deploy.error("labels", unknownLabel(SERVICE_OPTIONS, unknown));
   const named = withSiteSecrets(spec, (name) => context.file("secrets", name)?.name);
   const result = withKeys(withAddresses(named, service), service, context);
-  // Only a service that the file leaves open becomes a job, which has no updates.
+  // A service whose completion another waits for becomes a job, unless the file sets its mode or configures updates,
+  // which a job does not have.
   const isOpen = ["mode", "update_config", "rollback_config"].every((one) => !deploy.value(one));
   const job = isOpen && context.isAwaited(key) ? asJob(result.spec) : undefined;
   deploy.finish();

@@ -1,4 +1,6 @@
-/** Turns services with `network_mode: service:x` into sidecars of x. */
+/**
+ * Turns services with `network_mode: service:x` into sidecars of x, their owner: extra containers in each of its tasks.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { depthFirst } from "../lib/depth-first.ts";
 import {

@@ -33,9 +33,12 @@ export interface Fallback {
   readonly text: (path: string) => string | undefined;
   /** The image of a service that has only `build`. */
   readonly image: (service: string) => string | undefined;
-  /** The files are the deployed ones. An earlier release may have accepted what is now an error, and an edit must be able to remove that. */
+  /**
+   * Set if the files are the deployed ones. Their errors then count as warnings: an earlier version of Skep may have
+   * accepted them, and an edit must be able to remove them.
+   */
   readonly isDeployed?: true;
-  /** Set in Compose mode. */
+  /** The project's folder. Set in Compose mode (the rules of `swarm up`). */
   readonly project?: Project | undefined;
 }
 
@@ -415,7 +418,7 @@ export class SourceFiles {
       const place = at ?? { file: path, line: 1, column: 1 };
       const bytes = this.#counted(this.#around.readFile(path), place);
       if (!bytes) {
-        // The fallback has the variables of such a file.
+        // A missing file is no error if the fallback knows it, because the fallback then also has its variables.
         if (at && !this.#bytes(path, at))
           this.#problems.error(at, `there is no file ${path}`, "undefined-reference");
         continue;

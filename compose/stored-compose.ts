@@ -1,4 +1,7 @@
-/** The Compose files that a stack was deployed from, as JSON in its record. This is a stored format. */
+/**
+ * The Compose files that a stack was deployed from, as JSON in the record that the managers keep of the stack. This is
+ * a stored format.
+ */
 import type { KeptFile } from "../contract/api/stack-types.ts";
 import type { StackInputs } from "./inputs.ts";
 import type { Stack } from "./load.ts";
@@ -14,7 +17,11 @@ export interface StoredCompose {
   readonly Versions?: VersionNames;
 }
 
-/** Format 1 has no inputs, format 3 is for Compose mode, and format 4 for its files that are more than plain copies. A version that ignored one of these would deploy something else. */
+/**
+ * Format 1 has no inputs, and format 2 has. Format 3 is for Compose mode, and format 4 also records the project's
+ * directories, so that its files are more than plain read-only copies. A version of Skep that ignored one of these
+ * differences would deploy something else.
+ */
 function formatOf(inputs: StackInputs | undefined): number {
   if (!inputs) return 1;
   if (!inputs.Paths) return 2;

@@ -38,7 +38,7 @@ function parse(source: string, file: string): Parsed {
     }
     yield* parser.end();
   }
-  // The library's duplicate key check is quadratic; document.ts has its own.
+  // The library's duplicate key check is quadratic; read-documents.ts has its own.
   const composer = new Composer({ schema: "failsafe", logLevel: "error", uniqueKeys: false });
   return { documents: [...composer.compose(tokens())], placeAt };
 }

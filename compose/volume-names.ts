@@ -1,6 +1,6 @@
 /**
- * The name of a volume follows from the files: from its key, its directory, or its service. When those are renamed, the data
- * stays where it is, and the stack's record says which volume the new name stands for.
+ * The name of a volume follows from the files: from its key, its directory, or its service. When those are renamed, the
+ * data stays where it is, and the record that the managers keep of the stack says which volume the new name stands for.
  */
 import { join } from "node:path/posix";
 import { mapContainers, withContainer } from "../contract/api/extra-containers.ts";

@@ -6,7 +6,8 @@ import { Problems } from "./problems.ts";
 import { relocatePaths, type Relocated } from "./project-paths.ts";
 
 /**
- * All services of a project, if the `writable` files at these paths are volumes. Only the swarm knows which have one already.
+ * All services of a project, with the `writable` files at `paths` mounted from volumes instead of being sent as
+ * secrets. The loader cannot decide that, because only the swarm knows which files have a volume already.
  * @throws SwarmError `invalid` if a service cannot have such a volume
  */
 export function withVolumes(

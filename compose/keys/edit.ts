@@ -45,7 +45,10 @@ export function refuseOverruled(service: Section, key: string, winner: string): 
   );
 }
 
-/** Like {@link isAllowed}, for a value that can also take rights away, and so is refused without the flag. */
+/**
+ * Like {@link isAllowed}, for a value that can also restrict the container. Ignoring it could be unsafe, so without
+ * `--allow-privileged` it is an error and not a warning.
+ */
 export function mustBeAllowed(
   section: Section,
   key: string,

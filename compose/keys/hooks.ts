@@ -71,7 +71,8 @@ function stepOf(step: Section, main: ServiceSpec, context: ServiceContext): Extr
   const volumes = step.value("volumes");
   const isReset =
     volumes?.kind === "list" && (volumes.items.length === 0 || volumes.tag === "override");
-  // A step for the whole service runs on any node. With one replica, running it in that task is the nearest meaning.
+  // A step that runs once for the whole service may run on any node, away from the volumes. So with one replica, a step
+  // that mounts a local volume runs in that replica's task by default.
   const mounts = [
     ...(own.Mounts ?? []),
     ...((!isReset && main.TaskTemplate.ContainerSpec?.Mounts) || []),

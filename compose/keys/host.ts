@@ -86,7 +86,8 @@ export function withNetworkMode(
     return spec;
   }
   if (mode === "host" && !isAllowed(service, "network_mode", context)) return spec;
-  // It keeps the service away from the stack's other services.
+  // `bridge` is also a restriction, since it keeps the service away from the stack's other services. So it must not be
+  // ignored.
   if (mode === "bridge" && !mustBeAllowed(service, "network_mode", context, mode)) return spec;
   const moved = withTask(spec, { Networks: [{ Target: mode }] });
   const { Ports: ports, ...EndpointSpec } = spec.EndpointSpec ?? {};
@@ -96,7 +97,7 @@ export function withNetworkMode(
     const labels = Object.entries(spec.Labels ?? {}).filter(([label]) => !isPortLabel(label));
     return { ...moved, Labels: Object.fromEntries(labels), EndpointSpec };
   }
-  // Dropping such a port would open it on all addresses.
+  // A port with a `skep.publish.` label is limited to some addresses. Ignoring that would open it on all addresses.
   if (Object.keys(spec.Labels ?? {}).some(isPortLabel))
     service.error(
       "ports",

@@ -17,7 +17,7 @@ import { withTmpfs } from "./tmpfs.ts";
 /** The keys of these readers take effect only with `--allow-privileged`. */
 const PRIVILEGED: readonly KeyReader[] = [withDevices, withGpus];
 
-/** Some values of these keys need that flag, and others take rights away. */
+/** Some values of these keys need `--allow-privileged`, and others restrict the container. */
 const ISOLATING: readonly KeyReader[] = [
   withPrivileged,
   withNamespaces,
@@ -38,7 +38,7 @@ const ORDINARY: readonly KeyReader[] = [
 
 /** What a deployment needs to know about these keys of a service. */
 export interface KeyFacts {
-  /** The spec without the keys that need no flag, if they change it. */
+  /** The spec before the keys that need no `--allow-privileged` were applied; absent if they change nothing. */
   readonly without?: ServiceSpec;
   /** Whether the keys reserve GPUs, under whatever kind the nodes offer them. */
   readonly reservesGpus: boolean;
@@ -47,9 +47,10 @@ export interface KeyFacts {
 }
 
 /**
- * Adds the keys to `base`. An invalid value is only a warning, because such files could be deployed while the key was
- * ignored. With `--allow-privileged`, it is an error in the keys that need that flag. It always is in the keys that can
- * take rights away, and in hooks and init steps, because a service must not start without its limits or its migration.
+ * Adds the keys to `base`. An invalid value is only a warning, because `docker stack deploy` ignores these keys and so
+ * deploys such files. With `--allow-privileged`, it is an error in the keys that need that flag. It is always an error
+ * in the keys that can restrict a container, and in hooks and init steps, because a service must not start without its
+ * limits or its migration.
  */
 export function withKeys(
   base: ServiceSpec,

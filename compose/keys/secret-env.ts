@@ -15,7 +15,7 @@ export function secretIn(
   if (variable === undefined) return undefined;
   const secret = context.file("secrets", key);
   if (secret) return { variable, key, name: secret.name };
-  // The program itself may understand such a URL.
+  // Only a warning, because the service's program may itself understand a `secret://` URL.
   section.warn(
     "environment",
     `${variable} is passed on as it is written, because the name after secret:// is not defined under the top-level secrets`,
@@ -26,7 +26,10 @@ export function secretIn(
 
 const pathOf = (target = ""): string => target.replace(/^(?!\/)/, "/run/secrets/");
 
-/** Moves such variables to `skep.secret-env`, and mounts the secrets that are missing. An init step has `inherited` ones. */
+/**
+ * Moves the `secret://` variables to the label `skep.secret-env`, and mounts their secrets where they are not mounted
+ * yet. `inherited` has the secrets that an init step gets from the main container.
+ */
 export function withSecretVariables(
   spec: ServiceSpec,
   section: Section,
