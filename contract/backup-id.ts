@@ -27,7 +27,9 @@ export function parseBackupId(id: string): BackupName | undefined {
   return { service, slot, volume, madeAtMs, isEncrypted: enc !== undefined };
 }
 
-/** The ID of the set that a backup belongs to: `SERVICE.SLOT/TIME`. */
+/**
+ * The ID of the set (one backup of all volumes of a replica) that a volume's backup belongs to: `SERVICE.SLOT/TIME`.
+ */
 export function setIdOf({ service, slot, madeAtMs }: BackupName): string {
   return `${service}.${slot}/${fileTime(madeAtMs)}`;
 }

@@ -20,7 +20,10 @@ export function unsupportedRelease(program: string): SwarmError {
   });
 }
 
-/** Whether a node's status message is such a refusal. Docker's node status has no field for a reason. */
+/**
+ * Whether a node's status message is the refusal of `unsupportedRelease`. It is matched by its text, because Docker's
+ * node status has no field for a reason.
+ */
 export function isUnsupportedStatus(message: string): boolean {
   return message.endsWith(UNSUPPORTED_REMEDY);
 }

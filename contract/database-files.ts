@@ -9,14 +9,17 @@ export interface ServerFiles {
   readonly kind: string;
   /** As the spec has it. */
   readonly source: string;
-  /** Equal for the same files on one node. It keeps the actions whose values the spec does not tell, such as a node's name. */
+  /**
+   * Equal for the same files on one node. It keeps the template actions (`{{…}}`) whose values the spec does not tell,
+   * such as a node's name.
+   */
   readonly key: string;
   readonly directory: DataDirectory;
 }
 
 const ACTION = /\{\{(?:-\s)?([^{}]*?)(?:\s-)?\}\}/g;
 const LABEL = /^\.Service\.Labels\.(\w+)$|^index\s+\.Service\.Labels\s+["`]([^"`\\]*)["`]$/;
-/** Any number: scaling down may keep any slots, so the count of replicas does not tell them. */
+/** Stands for any slot number: scaling down may keep any slots, so the count of replicas does not tell which exist. */
 const SLOT = "{{.Task.Slot}}";
 /** An action that differs between any two services. */
 const OWN_ACTION = /\{\{[^{}]*\.(Service\.|Task\.(ID|Name))/;
@@ -53,12 +56,15 @@ export function serverFilesOf(spec: ServiceSpec): readonly ServerFiles[] {
   );
 }
 
-/** The actions whose values have a known form. All slots of a key are equal. */
+/** The actions whose values have a known form. All slot actions in one key have the same value. */
 const FORMS = /(\{\{\.(?:Task\.Slot|(?:Service|Task)\.ID)\}\})/;
 /** The other actions and the text between them, which a condition may leave out. One wildcard for all bounds the backtracking. */
 const ANY_TEXT = /\{\{(?!\.(?:Task\.Slot|(?:Service|Task)\.ID)\}\}).*\}\}/s;
 
-/** Whether the actions of the key `template` may give `key`. Where both have actions, those of the node have one value. */
+/**
+ * Whether the key `template` may expand to `key`. If both have actions, those about the node must match literally,
+ * since the two servers are on one node.
+ */
 function mayBecome(template: string, key: string): boolean {
   if (!hasAction(template) || template.length > 2 * SOURCE_MAX || !isNamedBy(template, key))
     return false;

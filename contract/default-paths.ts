@@ -39,7 +39,7 @@ export function defaultPaths(user: {
   };
 }
 
-/** By unit, the file in which its watchdog notes a hang. */
+/** For each systemd unit, the file in which its watchdog notes a hang. */
 export const HANG_NOTES = {
   swarmd: "/run/swarmd.hung",
   "skep-fabric": "/run/skep-fabric.hung",

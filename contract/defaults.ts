@@ -36,7 +36,10 @@ export const DEFAULTS = {
   offsiteMinAgeMs: 7 * 24 * 3_600_000,
   /** How long a task may be paused for a backup. */
   backupPauseMs: 60_000,
-  /** How long a node may be silent before it is down, and stateless replicas are replaced. Also the shortest grace. */
+  /**
+   * How long a node may be silent before it is down, and stateless replicas are replaced. It is also the shortest grace
+   * period.
+   */
   statelessGraceMs: 3_000,
   /** The grace period of other tasks, in heartbeat periods. Docker waits three, and then the restart delay. */
   statefulGraceHeartbeats: 4,

@@ -7,7 +7,10 @@ import { FILES_OF_LABEL, STACK_LABEL } from "./api/labels.ts";
 import { holdsNothing } from "./bind-mount.ts";
 import { originalName } from "./local-volume.ts";
 
-/** On a container: a JSON object with the keys of its writable secrets, by their stems, where the two differ. */
+/**
+ * The label of a container with a JSON object that maps the stems of its writable secrets to their keys, where the two
+ * differ (see `WritableFile`).
+ */
 export const FILE_KEYS_LABEL = "skep.file-keys";
 
 /** The name of a file in a volume of its own. It is always the same, so that the file can be renamed and keep its data. */
@@ -24,7 +27,7 @@ export interface WritableFile {
   readonly stem: string;
   /** What identifies the file within its stack. It differs from `stem` after the file was moved, or its changes were left behind. */
   readonly key: string;
-  /** Empty for a file whose changes hold nothing, such as a log. */
+  /** The name of the file's volume. Empty for a file whose changes need not be kept, such as a log. */
   readonly volume: string;
 }
 
@@ -40,18 +43,24 @@ export function fileOwner(service: string, labels: Labels): string {
   return labels?.[STACK_LABEL] ?? labels?.[FILES_OF_LABEL] ?? service;
 }
 
-/** A stack numbers the versions of a secret, and starts again after it was removed. */
+/**
+ * A secret's name without its version number. A stack numbers the versions of a secret, and starts again after it was
+ * removed, so the number cannot identify a file.
+ */
 export function secretStem(name: string): string {
   return name.slice(name.lastIndexOf("/") + 1).replace(/\.\d+$/, "");
 }
 
-/** Data is found by this name, so it must never change. */
+/** The name of a file's volume. Data is found by this name, so the naming scheme must never change. */
 export function fileVolumeName(owner: string, key: string): string {
   const name = key.startsWith(`${owner}_`) ? key : `${owner}_${key}`;
   return name.replaceAll(/[^\w.-]/g, "-") + SUFFIX;
 }
 
-/** Also true of the volumes that hold the new or the earlier data of one. */
+/**
+ * Whether `name` is a file's volume, or a temporary volume with the new data (`NAME.skep-incoming`) or earlier data
+ * (`NAME.skep-replaced-TIME`) of one.
+ */
 export function isFileVolume(name: string): boolean {
   return originalName(name).endsWith(SUFFIX);
 }

@@ -94,7 +94,8 @@ async function findBuilt(
   if (before === undefined) return last;
   const earlier = await sources.copies(before);
   const kept = (await sources.kept()).find(({ Image }) => Image === before);
-  // The service's image is newer, and lost or out of reach.
+  // The service's current image is newer than this copy, but is lost or on an unreachable node. Do not go back to the
+  // older one.
   if (earlier.length === 0 && taggedAt(last) < (kept?.TaggedAt ?? "")) return undefined;
   const wasBuilt = kept || earlier.some(({ ID, Digests }) => ID === pinned && Digests.length === 0);
   const isSame = earlier.some((one) => contentOf(one) === contentOf(last));

@@ -27,7 +27,7 @@ export interface HostFirewall {
 /** Prints the input of {@link parseFirewall}, without the elements of sets. A program that is missing prints nothing. */
 export const FIREWALL_SCRIPT = `iptables -w -S 2>/dev/null || true; ip6tables -w -S 2>/dev/null | sed 's/^/${IPV6_PREFIX}/'; nft -n -t list ruleset 2>/dev/null || true`;
 
-/** A node reports its rules with its description. */
+/** The most rules that are kept, because a node reports them as part of its description. */
 const RULES_MAX = 200;
 const LOOPBACK = ["127.0.0.0/8", "::1/128"];
 const CLOSED = rulesFor(false, "", ALL_PORTS);
@@ -43,7 +43,8 @@ export function parseFirewall(listing: string): HostFirewall {
   const found = [ofIptables(listing), ...listing.split(/^(?=table )/m).map(ofNftTable)];
   const closing = found.filter(({ rules }) => rules.some(({ allows }) => !allows));
   const { name: closingProgram, doubts } = findPossiblyClosed(listing);
-  // iptables may keep its rules in nftables, where they are harder to read.
+  // Prefer the result of iptables, which comes first. It may keep its rules in nftables too, where they are harder to
+  // read.
   const {
     name = closingProgram,
     rules = [],

@@ -2,7 +2,7 @@
 import { FILES_OF_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "./api/labels.ts";
 import { PROXY_NAME } from "./proxy-name.ts";
 
-/** On such a volume: the path at which the image declares it. */
+/** The label of an image's volume with the path at which the image declares it. */
 export const IMAGE_PATH_LABEL = "skep.image-volume";
 
 /** `OWNER.SLOT.PLACE.skep-image`, where only the owner may contain dots. */
@@ -22,7 +22,10 @@ export function imageVolumeOwner(
   return former.startsWith(`${stack}_`) && /^[\w.-]+$/.test(former) ? former : service;
 }
 
-/** Data is found by this name, so it must never change. `replica` is `OWNER.SLOT`. */
+/**
+ * The name of an image's volume. Data is found by it, so the naming scheme must never change. `replica` is
+ * `OWNER.SLOT`.
+ */
 export function imageVolumeName(replica: string, place: string): string {
   return `${replica}.${place}.skep-image`;
 }

@@ -1,7 +1,10 @@
 /** What users are told when a change keeps fewer backups of volumes. */
 import { DAY_MS, type Counts } from "../lib/keep-by-age.ts";
 
-/** For this long after a change of its rule, a service's earlier sets stay. That is time to notice a mistake, also on a weekend. */
+/**
+ * For this long after a service's backup retention is changed, its earlier backups stay. That is time to notice a
+ * mistake, also on a weekend.
+ */
 export const CHANGE_GRACE_MS: number = 3 * DAY_MS;
 
 /** Whether any of `counts` is below that of `old`. */

@@ -1,6 +1,6 @@
 /**
  * Client certificates for the docker CLI, whose contexts cannot hold a token. They are self-signed, so no port accepts
- * them for their issuer. The access port looks up their public key among the tokens.
+ * them for their issuer. The managers' port for token logins looks up their public key among the tokens.
  */
 import {
   createPublicKey,

@@ -1,4 +1,7 @@
-/** The ways on for replicas whose data is on a lost node. None of them starts a replica empty without saying so. */
+/**
+ * Advice on how replicas can continue when their data is on a lost node. No advice starts a replica empty without
+ * saying so.
+ */
 import { shellWord } from "../lib/words.ts";
 
 export interface LostData {
@@ -37,7 +40,7 @@ export function recoveryAdvice({ node, volumes, directories }: LostData): string
 
 /** How to give the data up instead. */
 export function emptyStartAdvice({ volumes, directories }: LostData): string {
-  // A template names no volume.
+  // Skip names with a template, which the command could not take.
   const [name = "VOLUME"] = [
     ...volumes.filter((one) => !one.includes("{{")),
     ...(volumes.length > 0 ? [] : directories),

@@ -46,7 +46,7 @@ const AT_ONCE = { raiseMs: 0, clearMs: 0 } as const;
 
 /** Every reason of a condition. It is also the code of its finding. */
 export const CONDITIONS = {
-  // The runtime has waited already before it reports one of these.
+  // These three need no delay: the container runtime has already waited before it reports one of them.
   "engine-down": {
     type: "Runtime",
     effect: "no-containers",
@@ -95,7 +95,7 @@ export const CONDITIONS = {
     clearMs: 0,
     isUnknown: true,
   },
-  // A worker that follows its address has a new one before this is raised.
+  // The delay lets a worker that adopts its machine's new address do so before this is raised.
   "address-lost": {
     type: "Network",
     effect: "last-choice",
@@ -195,7 +195,8 @@ export const CONDITIONS = {
     text: "this machine is a clone of the node",
     ...AT_ONCE,
   },
-  // It has failed several times already. Only workers have it: managers report more when they are asked.
+  // Needs no delay, since the loop has failed several times already. Only workers have this condition: managers report
+  // their faults in more detail when they are asked.
   "loop-failing": {
     type: "Daemon",
     effect: "none",

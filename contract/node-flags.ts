@@ -6,8 +6,9 @@
 export const SWARMD_NODE_FLAGS: readonly string[] = ["--max-semi-space-size=8"];
 
 /**
- * Node flags for the fabric's process, which is to stay small, so it runs without V8's optimizing compilers: `--no-opt` turns
- * off only TurboFan. The unit `skep-fabric.service` has the same.
+ * Node flags for `skep-fabric`, the process that serves the overlays' DNS and the engine's network driver. It is to
+ * stay small, so it runs without V8's optimizing compilers: `--no-opt` turns off only TurboFan. The unit
+ * `skep-fabric.service` has the same.
  */
 export const FABRIC_NODE_FLAGS: readonly string[] = [
   "--max-semi-space-size=1",

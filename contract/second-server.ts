@@ -1,6 +1,7 @@
 /**
- * The rule that a database's files have one server. The leader refuses each write that breaks it, and the planner asks about such a
- * deployment first. It judges only what a change adds, so a pair that exists can still be updated, stopped and removed.
+ * The rule that only one database server may run on a database's files. The leader refuses each write that breaks it,
+ * and the planner of deployments asks the user first. The rule judges only what a change adds, so an existing pair of
+ * servers can still be updated, stopped and removed.
  */
 import { groupBy } from "../lib/group-by.ts";
 import { DEPENDS_LABEL, SCHEDULE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
@@ -32,8 +33,8 @@ export interface SecondServer {
   /** Whether a user has allowed it, with {@link SHARES_DATA_LABEL}. */
   readonly isAgreed: boolean;
   /**
-   * False outside Compose mode, where services with one volume name may have a copy each, on different nodes. The scheduler
-   * keeps such servers apart.
+   * Whether the change is refused. False outside Compose mode (the rules of `swarm up`), where services with one volume
+   * name may have a copy each, on different nodes. The scheduler keeps such servers apart.
    */
   readonly isRefused: boolean;
 }
@@ -66,7 +67,7 @@ export function isShare(spec: ServiceSpec, source: string): boolean {
   );
   return mounts.some(({ Source, VolumeOptions }) => {
     const fileSystem = VolumeOptions?.DriverConfig?.Options?.["type"] ?? "";
-    // A plugin may keep a volume on each node.
+    // Judge only by the `type` option and ignore the driver, because a plugin may keep a separate volume on each node.
     return Source === source && fileSystem !== "tmpfs" && !isOnDisk({ driver: "", fileSystem });
   });
 }

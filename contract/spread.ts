@@ -1,7 +1,10 @@
 import { entriesOf } from "./api/host-access.ts";
 import type { ServiceSpec } from "./api/service-types.ts";
 
-/** Whether the service is meant to run on several nodes even in Compose mode, as the managers decide it in model/data/shared-data.ts. */
+/**
+ * Whether the service is meant to run on several nodes even in Compose mode (the rules of `swarm up`), where replicas
+ * otherwise share their volumes on one node. It mirrors the managers' decision in model/data/shared-data.ts.
+ */
 export function isSpread({ Mode, Labels, TaskTemplate, EndpointSpec }: ServiceSpec): boolean {
   const { MaxReplicas, Preferences } = TaskTemplate.Placement ?? {};
   const hasHostPort = EndpointSpec?.Ports?.some(

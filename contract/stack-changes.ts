@@ -44,8 +44,8 @@ export interface StackSnapshot {
   /** `Label` is empty unless the caller is limited to a team or a label. */
   readonly Caller: { readonly Name: string; readonly Label: string };
   /**
-   * The stack's record. `PreviousWriter.Person` is filled in whenever it is known, also for a record that was
-   * converted from a config.
+   * The record that the managers keep of the stack and its releases. `PreviousWriter.Person` is filled in whenever it
+   * is known, also for a record that was converted from a config.
    */
   readonly Record: StackRecord | undefined;
   /** A digest of the record. Unlike the record's `Version`, it does not change with the state of a release. */

@@ -1,8 +1,8 @@
 /** The labels for sites and backups, which can be set on a service of a stack without being in its files. */
 
 /**
- * Holds a copy of `skep.https` if that came from the command line. Outside Compose mode, a deployment preserves only
- * such sites.
+ * Holds a copy of `skep.https` if that came from the command line. Unless the stack is in Compose mode (the rules of
+ * `swarm up`), a deployment preserves only the sites in this label.
  */
 export const GIVEN_SITES_LABEL = "com.docker.stack.https";
 

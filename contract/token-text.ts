@@ -1,4 +1,7 @@
-/** Tokens and invitations as people copy them: `skep_SECRET`, or `skep_SECRET.PIN.ADDRESSES` while the access port is open. */
+/**
+ * Tokens and invitations as people copy them: `skep_SECRET`, or `skep_SECRET.PIN.ADDRESSES` while the managers' port
+ * for token logins is open.
+ */
 import { invalid } from "../lib/errors.ts";
 import { DASHBOARD_PATH } from "./api/extensions.ts";
 

@@ -81,7 +81,8 @@ function outcomeOf({ statusCode: status = 0, headers }: IncomingMessage): Outcom
   if (status >= 200 && status < 300) return { error: "" };
   const isRedirect = status >= 300 && status < 400;
   const isWrong = status >= 400 && status < 500 && status !== 408 && status !== 429;
-  // These are about the address, and a proxy also answers 404 while its service is down.
+  // These statuses are about the address and not about this request. A proxy also answers 404 while its service is
+  // down.
   const isRefused = isWrong && ![401, 404, 405, 410].includes(status);
   return {
     error: `status ${status}${isRedirect ? ", and redirects are not followed" : ""}`,

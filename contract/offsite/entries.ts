@@ -1,4 +1,7 @@
-/** Reads and writes the record of which snapshots are complete. See snapshots.ts for its format. */
+/**
+ * Reads and writes the markers of a restic repository: small snapshots that record which other snapshots are complete.
+ * See snapshots.ts for their format.
+ */
 import { Readable } from "node:stream";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Repository, Saved, SnapshotLabel } from "./repository.ts";
@@ -13,7 +16,7 @@ import {
   type Writer,
 } from "./snapshots.ts";
 
-/** The snapshots of all writers. */
+/** All of Skep's snapshots in the repository, whichever swarm has written them. */
 export async function listEntries(
   repository: Repository,
   signal: AbortSignal,
@@ -33,8 +36,8 @@ export function saveNote(
 }
 
 /**
- * Makes snapshots count, all or none, and returns them. It only adds to the repository. Restic may end with status 0 after a
- * failure, so the result is listed. One marker holds about 4,000 names.
+ * Marks snapshots as complete, all or none, and returns them. It only adds to the repository. Restic may end with
+ * status 0 after a failure, so the repository is listed again to check. One marker holds about 4,000 names.
  */
 export async function markWhole(
   { repository, writer }: { readonly repository: Repository; readonly writer: Writer },
@@ -57,8 +60,9 @@ export async function markWhole(
 }
 
 /**
- * Restic leaves out the snapshots that it cannot load, and the newest state may be among them. A passing failure ends the
- * restore, unless the user has named a state. Damage does not pass, so it is a warning.
+ * Lists the snapshots for a restore. Restic leaves out those that it cannot load, and the newest backup of the swarm's
+ * state may be among them. A transient failure ends the restore, unless the user has named a snapshot. Damage would
+ * outlast a retry, so it is only a warning.
  */
 async function listForRestore(
   repository: Repository,

@@ -1,7 +1,7 @@
 /**
  * The one place that knows format 1 of an off-site repository, which Skep 0.5.0 wrote. Its snapshots are converted when
- * they are listed, because a repository may be append-only. It has no markers: a snapshot got a tag when it was complete,
- * and only states have a serial.
+ * they are listed, because a repository may be append-only. It has no markers (snapshots that list the complete ones):
+ * a snapshot got a tag when it was complete, and only backups of the swarm's state ("states") have a serial number.
  */
 import type { About, Entry } from "./entry.ts";
 

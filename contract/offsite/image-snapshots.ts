@@ -4,7 +4,10 @@ import type { SnapshotLabel } from "./repository.ts";
 import type { Entry } from "./entry.ts";
 import { labelOf, type Writer } from "./snapshots.ts";
 
-/** A state's label is one argument of restic, which the kernel limits to 128 KiB. */
+/**
+ * The most images that a backup of the swarm's state lists in its tag. The tag is one argument of restic, which the
+ * kernel limits to 128 KiB.
+ */
 const LISTED_MAX = 2_000;
 
 export interface CopiedImage {

@@ -12,7 +12,10 @@ export function localPathOf(repository: string): string | undefined {
   return /^(?!local:)\w+:/.test(repository) ? undefined : repository.replace(/^local:/, "");
 }
 
-/** What a snapshot is found by. Each of Skep's has one file, except for a tree, whose `file` means nothing. */
+/**
+ * What a snapshot is found by. Each of Skep's snapshots has one file, except those that store a directory tree, whose
+ * `file` means nothing.
+ */
 export interface SnapshotLabel {
   readonly host: string;
   readonly file: string;

@@ -1,6 +1,7 @@
 /**
  * The format of Skep's snapshots in a repository (docs/decisions/0035-off-site-copies.md). The host of a snapshot names
- * its writer, and a tag describes its content. It counts only once a marker names it, which is a small snapshot itself.
+ * its writer, and a tag describes its content. A snapshot counts as complete only once a marker, which is a small
+ * snapshot itself, names it.
  */
 import { createHash } from "node:crypto";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
@@ -162,7 +163,8 @@ export function chooseState(states: readonly StateSnapshot[], id: string): State
         ? "the repository has no copy of a swarm's state. To see what it has: restic snapshots"
         : `the repository has no copy of a swarm's state with the ID ${id}. To list them: restic snapshots --path /${STATE_FILE}`,
     );
-  // If an earlier writer went on after this one began, this one may be a test.
+  // The choice is in doubt if another swarm has written here, or if an earlier writer went on after the chosen one
+  // began: the chosen one may then be a test restore.
   const isRival = (other: StateSnapshot): boolean =>
     other.clusterId !== chosen.clusterId ||
     (other.sinceMs < chosen.sinceMs && other.takenAtMs > chosen.sinceMs);

@@ -1,6 +1,7 @@
 /**
- * The off-site copy of an incremental set (decision 35). Its snapshot has the files, and a list of their tar headers. Only the
- * content is taken from restic, whose `dump` loses hard links, holes, devices and parts of times.
+ * The off-site copy of an incremental backup set: a backup of a replica's volumes that is stored as files and not as an
+ * archive (docs/decisions/0035). Its snapshot has the files, and a list of their tar headers. Only the content is taken
+ * from restic, whose `dump` loses hard links, holes, devices and parts of times.
  */
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
@@ -18,7 +19,7 @@ import type { Repository } from "./repository.ts";
 
 /** The two names in the snapshot. */
 export const TREE_FILES = { data: "data", heads: "headers.gz" } as const;
-/** A million files need about a fifth of this. */
+/** The size limit of the compressed list of headers. A million files need about a fifth of this. */
 export const HEADS_BYTES_MAX: number = 512 << 20;
 const CHARS_AT_ONCE = 64 << 10;
 /** Above the longest header that is written, with all its characters escaped. */
@@ -34,7 +35,7 @@ export interface Head {
   readonly size: number;
   readonly mtime: string;
   readonly sum: string;
-  /** On the backup node, as restic has recorded it. */
+  /** The file's inode on the node that stores the backup, as restic has recorded it. */
   readonly inode: string;
   /** For a hard link: the first name of its file. */
   readonly linksTo?: string | undefined;
@@ -162,7 +163,7 @@ async function* joinedTar(
       if (file.type === "f" && file.size > 0) yield* contentOf(dump, file);
     }
     if ((await nextContent(dump)) !== 0) throw differs("");
-    // Only then is restic's status known.
+    // Read to the end, because only then is restic's exit status known.
     await dump.skipRest();
     yield END;
   }

@@ -3,7 +3,7 @@ import { jsonObjects, refuse, type ValueType } from "./values.ts";
 
 export const DIRECTORIES_MAX = 1_000;
 
-/** As the message `FileTarget`. */
+/** A directory with its owner and mode. It has the fields of the protobuf message `FileTarget`. */
 export interface Directory {
   readonly name: string;
   readonly uid: string;

@@ -1,7 +1,7 @@
 /** The value of `skep.post-start` and `skep.pre-stop`: a JSON array of commands. */
 import { jsonObjects, refuse, type ValueType } from "./values.ts";
 
-/** As the message `Hook`. */
+/** A command of a hook. It has the fields of the protobuf message `Hook`. */
 export interface Hook {
   readonly command: readonly string[];
   readonly env: readonly string[];

@@ -5,7 +5,7 @@ import type { SkepOption } from "./table.ts";
 export const isSet = (value: unknown): boolean =>
   Array.isArray(value) ? value.length > 0 : Boolean(value);
 
-/** Every service in a list needs the path of every option. */
+/** A cache for `pathOf`, because listing services needs the path of every option for each service. */
 const paths = new Map<string, readonly string[]>();
 
 /** The names in an option's `field`. */

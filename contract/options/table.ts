@@ -30,7 +30,10 @@ export interface SkepOption {
   readonly adminOnly?: (value: string) => string;
   /** Set if Docker would run the service wrongly without the option. Completes "Docker cannot …". */
   readonly blocksExport?: string;
-  /** An update removes it only with an empty label: `docker stack deploy` omits the labels that its file lacks. */
+  /**
+   * Set if an update removes the option only for an empty label, and keeps it if the label is omitted. The reason is
+   * that `docker stack deploy` omits the labels that its file lacks.
+   */
   readonly explicitRemoval?: true;
 }
 

@@ -55,7 +55,7 @@ export const OPTIONAL_DURATION: ValueType<{ value: number }> = {
   format: ({ value }) => formatDuration(value),
 };
 
-/** A day to a year. Someone who writes `6m` means months. */
+/** A day to a year. The lower limit catches `6m`, which is six minutes but would be meant as months. */
 const MIN_AGE_NS = { min: 24 * 3_600e9, max: 8_760 * 3_600e9 };
 
 /** The minimum age of off-site copies; zero = none. */

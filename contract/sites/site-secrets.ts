@@ -1,6 +1,6 @@
 /**
- * The secrets that a service's labels name for its sites: passwords and certificates. Unlike container secrets, they
- * are referred to only by name.
+ * The secrets that a service's labels name for its sites (the domains at which the swarm's proxy serves it): passwords
+ * and certificates. Unlike container secrets, they are referred to only by name.
  */
 import { containersIn } from "../api/extra-containers.ts";
 import type { ServiceSpec } from "../api/service-types.ts";

@@ -78,7 +78,10 @@ export function isLastBackupCopied(
   return isOlder && !offsite?.LackingServiceIDs?.includes(ID);
 }
 
-/** Whether the latest set of some replica is on no node of the swarm, and is not off-site. False while that is not known. */
+/**
+ * Whether the latest backup of some replica's volumes is on no node of the swarm, and is not off-site. False while that
+ * is not known.
+ */
 export function isLastBackupLost(
   service: Service,
   nodes: readonly Pick<Node, "ID">[] | undefined,

@@ -7,7 +7,7 @@ import type { Task } from "../api/types.ts";
 import { TARGETS } from "../options/files.ts";
 import { containerSpecs } from "./containers.ts";
 
-/** Where a node keeps such copies, below its state directory. */
+/** Where a node keeps its copies of writable files, below its state directory. */
 export const WRITABLE_FILES_DIR = "runtime/writable-files";
 
 export interface MountedFile extends WritableFile {
@@ -48,7 +48,8 @@ export function originOf(spec: Pick<ServiceSpec, "TaskTemplate">, target: string
  */
 export function changedFiles(spec: ServiceSpec, tasks: readonly Task[]): readonly ChangedFile[] {
   const found = new Map<string, ChangedFile>();
-  // A running task says what the node has now: an upgrade may have made a volume of what an ended one has reported.
+  // On a node with a running task, ignore the ended ones: an upgrade may since have turned the changed file that they
+  // reported into a volume.
   const isRunning = ({ Status }: Task): boolean => Status.State === "running";
   const upToDate = new Set(tasks.filter(isRunning).map(({ NodeID }) => NodeID));
   const telling = tasks.filter((task) => isRunning(task) || !upToDate.has(task.NodeID));

@@ -2,7 +2,7 @@
 import type { Service, ServiceSpec } from "../api/service-types.ts";
 import { isJobSpec } from "./mode.ts";
 
-/** How many replicas are complete. Only a service in Compose mode has any. */
+/** How many replicas are complete. Only a service in Compose mode (deployed with `swarm up`) has any. */
 export function completedOf({ Spec, ServiceStatus }: Service): number {
   return isJobSpec(Spec) ? 0 : (ServiceStatus?.CompletedTasks ?? 0);
 }

@@ -14,7 +14,7 @@ export const HOOK_LABELS = { PostStart: "skep.post-start", PreStop: "skep.pre-st
 
 const JSON_LABELS = new Set([SIDECARS_LABEL, PRE_START_LABEL, ...Object.values(HOOK_LABELS)]);
 
-/** The labels without those that hold containers and hooks, whose JSON has the values of variables. */
+/** The labels without those that hold containers and hooks, whose JSON includes the values of environment variables. */
 export function plainLabels({ Labels }: ServiceSpec): Readonly<Record<string, string>> {
   return Object.fromEntries(Object.entries(Labels ?? {}).filter(([key]) => !JSON_LABELS.has(key)));
 }

@@ -37,7 +37,10 @@ export function effectsOf(findings: readonly Finding[]): readonly FindingEffect[
   ]);
 }
 
-/** Evidence often quotes an error, which has a next step of its own. That comes first, unless it leads back here or is the same. */
+/**
+ * Leaves a finding with one "Next" step. Its evidence often quotes an error that has a next step of its own. That step
+ * is relabelled "First", or dropped if it is `swarm doctor` or equals the finding's.
+ */
 export function withOneNext(finding: Finding): Finding {
   const { Evidence, Next } = finding;
   if (Next === "") return finding;

@@ -7,7 +7,7 @@ import type {
 } from "../api/intent-types.ts";
 import type { Service } from "../api/service-types.ts";
 
-/** For each action, those of a later request that leave a service in the same state. */
+/** For each action, the actions of a later request that leave a service in the same state, and so also fulfil it. */
 const FULFILLED_BY: Readonly<Record<IntentRequest["Action"], readonly ServiceIntent["Action"][]>> =
   {
     stop: ["stop", "remove"],
@@ -29,7 +29,7 @@ export interface IntentProgress {
 
 type Present = Pick<Service, "ID" | "Version" | "Intent">;
 
-/** The part that a service has in the request `ID`. */
+/** The progress of the stop, start, restart or removal request `ID` on one of its services. */
 function partOf(
   { ID, Action }: Pick<RecordedIntent, "ID"> & Pick<IntentRequest, "Action">,
   name: string,
@@ -40,7 +40,7 @@ function partOf(
   const during = `during the ${noun}`;
   if (!service)
     return Action === "remove" ? done : { ...done, Error: `${name} was removed ${during}` };
-  // The manager that answers has not applied the request yet.
+  // The request's ID is a Raft index, like a version. So the manager that answers has not applied the request yet.
   if (service.Version.Index <= ID) return { ID, Action, Phase: "waiting" };
   const { Intent } = service;
   if (Intent && Intent.ID >= ID && FULFILLED_BY[Action].includes(Intent.Action)) {

@@ -5,7 +5,7 @@ import type { Task } from "../api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { isWanted, serviceName } from "./swarm.ts";
 
-/** Such a volume on one node. */
+/** An outdated volume on one node. */
 export interface OutdatedVolume {
   readonly service: string;
   readonly volume: string;
@@ -41,7 +41,7 @@ export function outdatedTexts({ service, volume, node }: OutdatedVolume): {
   };
 }
 
-/** The same in one line. */
+/** The texts of `outdatedTexts` as one line of warning. */
 export function outdatedWarning(volume: OutdatedVolume): string {
   const { cause, advice, next } = outdatedTexts(volume);
   return `Warning: ${cause}; ${advice}: ${next}`;

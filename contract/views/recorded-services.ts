@@ -4,8 +4,9 @@ import { isInComposeMode } from "./mode.ts";
 import { nameOf } from "./storage.ts";
 
 /**
- * The entries of a record by name, with one for each service that it lacks, as after `docker stack deploy`. The settings of
- * such a service count as set beside the files, so they are kept.
+ * The entries that the managers' record of a stack has for its services, by name. A service that the record lacks, as
+ * after `docker stack deploy`, gets one too. Its site and backup labels count as set outside the Compose files, so they
+ * are kept.
  */
 export function recordedServices(
   record: StackRecord | undefined,

@@ -46,12 +46,18 @@ export function differs(before: ServiceSpec, after: ServiceSpec): boolean {
   );
 }
 
-/** Whether a change removes the label that `swarm up` sets while a manager of 0.6.0 can lead. */
+/**
+ * Whether a change removes the label `skep.volume=sticky`, which `swarm up` sets while a manager of Skep 0.6.0 can
+ * lead.
+ */
 export function dropsSticky({ Field, Before, After }: FieldChange): boolean {
   return Field === `Labels.${STICKY.key}` && Before === STICKY.value && After === undefined;
 }
 
-/** Whether the specs differ at most in a stop, in that label, and in the counts of restarts and replicas. */
+/**
+ * Whether the specs differ at most in being stopped, in the label of `dropsSticky`, and in the counts of restarts and
+ * replicas.
+ */
 export function isSameRelease(a: ServiceSpec, b: ServiceSpec): boolean {
   return serviceChanges(startedSpec(a), startedSpec(b), new Map()).every(
     (one) => one.Field === "ForceUpdate" || one.Field === "Replicated.Replicas" || dropsSticky(one),

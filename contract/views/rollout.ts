@@ -22,7 +22,10 @@ function isInPause({ UpdateStatus }: Service): boolean {
   return UpdateStatus?.State === "updating" && UpdateStatus.Release?.Phase === "pause";
 }
 
-/** What a release is doing or waits for, if it has steps, gates or unmet dependencies. */
+/**
+ * What a service's rollout is doing or waits for, if it has steps, gates (checks that must pass before it continues) or
+ * unmet dependencies.
+ */
 export function releaseText(service: Service): string | undefined {
   const { PreStart: step } = service;
   if (step && !step.Error) return `waiting for init step ${step.Step} (job ${step.Job})`;

@@ -13,7 +13,10 @@ export interface Swarm {
   readonly nodes: readonly Node[];
   readonly services: readonly Service[];
   readonly tasks: readonly Task[];
-  /** Set if the swarm is so large that `tasks` has only those that need attention, those of jobs and those in focus. */
+  /**
+   * The load of each node. Set only if the swarm is so large that `tasks` has just those that need attention, those of
+   * jobs, and those of the object that the screen shows.
+   */
   readonly loads?: readonly NodeLoad[];
   /** The IDs of the tasks that do not match their service, among those of unfinished updates and rollbacks. */
   readonly outdated?: ReadonlySet<string>;

@@ -21,13 +21,14 @@ function outsideText(mount: Mount, { Spec, BackupCoverage }: Service): string {
   const { Name: driver = "", Options } = VolumeOptions?.DriverConfig ?? {};
   const fileSystem = Options?.["type"] ?? "";
   if (Type !== "volume" || fileSystem === "tmpfs") return "";
-  // The spec does not say what a volume is that was created on the nodes.
+  // A volume that looks local in the spec may have been created on the nodes as a remote one. `BackupCoverage` lists
+  // those.
   if (isOnDisk({ driver, fileSystem }))
     return BackupCoverage?.RemoteVolumes?.includes(Source) ? `the remote volume ${Source}` : "";
   return `the volume ${Source} on ${driver === "" || driver === "local" ? fileSystem : driver}`;
 }
 
-/** Each such thing in words, with its service. */
+/** Each piece of data that no backup can include, in words and with its service. */
 export function outsideBackups(
   services: readonly Service[],
   tasks: readonly Task[],

@@ -33,7 +33,10 @@ export function waitsForVolumes(swarm: SwarmInfo): boolean {
   return swarm.VolumePolicy === "wait" || isSetToWait(swarm);
 }
 
-/** Whether a manager of release 0.6.0 can lead, and no admin has set a policy. Such a leader lets only sticky services wait. */
+/**
+ * Whether a manager of Skep 0.6.0 can lead, and no admin has set a volume policy. Such a leader lets only services with
+ * the `STICKY` label wait for their volumes.
+ */
 export function mayLackDefaultPolicy(swarm: SwarmInfo): boolean {
   return (
     !waitsForVolumes(swarm) && swarm.Cluster?.Spec.Labels?.[VOLUME_POLICY_LABEL] !== START_EMPTY

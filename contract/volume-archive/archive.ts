@@ -19,7 +19,7 @@ const AFTER_END_BYTES_MAX = 1 << 20;
 
 export interface Origin {
   readonly volume: string;
-  /** The lineage of the data; empty if it is not known. */
+  /** An ID shared by all copies and backups that derive from the same data; empty if it is not known. */
   readonly dataId: string;
 }
 

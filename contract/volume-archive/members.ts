@@ -32,7 +32,7 @@ const SUM_BYTES = 24;
 const HARD_LINK = "1";
 const ZEROS = Buffer.alloc(1 << 20);
 const ZEROS_PER_TURN = 64 << 10;
-/** The backup node's own policy sets this attribute. */
+/** The SELinux label is left out of checksums, because the node that stores a backup sets it by its own policy. */
 const LABEL = "SCHILY.xattr.security.selinux";
 
 export type Member = {
@@ -81,7 +81,7 @@ async function* hashSparse(
       const zeros = ZEROS.subarray(0, offset - position);
       hash.update(zeros);
       position += zeros.length;
-      // A hole may have terabytes.
+      // Yield to the event loop, because a hole may have terabytes.
       if (zeros.length >= ZEROS_PER_TURN) await systemClock.turn();
     }
     yield* hashBytes(reader, length, hash);

@@ -48,7 +48,8 @@ async function* passed(archive: Readable, how: Repacking): AsyncIterable<TarEntr
 
 export function repack(archive: Readable, how: Repacking): Readable {
   const result = new PassThrough({ readableHighWaterMark: BUFFER_BYTES });
-  // In both cases the reader may start later, and then finds the error.
+  // The result's reader may start after either stream has failed, and then finds the error. So it must not be
+  // unhandled.
   archive.on("error", () => {});
   result.on("error", () => {});
   pipeline(packed(passed(archive, how)), result, () => {});

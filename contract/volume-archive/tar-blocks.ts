@@ -8,7 +8,10 @@ export const END = Buffer.alloc(2 * BLOCK_BYTES);
 /** Largest extended header: it holds the names, attributes and ACLs of one file. */
 const PAX_BYTES_MAX = 16 << 20;
 
-/** A pipe or a connection can deliver thousands of empty files in one round of the event loop. */
+/**
+ * The reader yields to the event loop after this many headers: a pipe or a connection can deliver thousands of empty
+ * files at once.
+ */
 const HEADERS_PER_TURN = 256;
 
 /** Fields of a header, as start and end. */
@@ -246,7 +249,7 @@ export class TarReader {
     const header = await this.take(BLOCK_BYTES);
     if (isZero(header)) {
       if (isZero(await this.take(BLOCK_BYTES))) return undefined;
-      // tar stops here, with exit code 0.
+      // tar would stop here with exit code 0, and silently leave out the remaining files.
       throw damaged(`there is a block of zeros between two files, at byte ${at}`);
     }
     if (checksumsOf(header).includes(numberIn(header, CHECKSUM))) return header;

@@ -7,7 +7,7 @@ import { END, paxMember, TarReader, type PaxRecords } from "./tar-blocks.ts";
 
 type Sequence<T> = AsyncIterable<T> | Iterable<T>;
 
-/** Its `name` and `linkname` are written as in lib/byte-paths.ts. */
+/** In its `name` and `linkname`, bytes that are not UTF-8 are represented as in lib/byte-paths.ts. */
 export interface TarHeader extends Partial<Omit<Header, "pax">> {
   readonly name: string;
   /** The records of its extended header. */
@@ -78,7 +78,10 @@ function withNamesAsText(records: PaxRecords): PaxRecords {
   return result;
 }
 
-/** Each name is decoded from its bytes, also one from a global header: checks of paths rely on a file having only one text. */
+/**
+ * Decodes each name from its bytes, also one from a global header. Checks of paths rely on the same bytes always giving
+ * the same string.
+ */
 function withDecodedNames(header: TarHeader): TarHeader {
   const { name, linkname, pax } = header;
   const decoded = (read: string, key: string): string =>
