@@ -13,7 +13,7 @@ import { chunksOf, ENDED, openStream, searchOf } from "./socket.ts";
 
 export { chunksOf, ENDED };
 
-/** A short answer gives its connection back even if nobody reads it. */
+/** How many chunks of a response are buffered, so that a short one frees its connection even if nobody reads it. */
 const BUFFERED_CHUNKS = 16;
 
 /** What `followSwarm` reads after a change. */

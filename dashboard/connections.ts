@@ -9,7 +9,9 @@ import { browserClock } from "./browser-clock.ts";
 
 const CONNECTIONS = { read: 3, list: 4, action: 6 } as const;
 
-/** Allows for the parallel requests of one action. */
+/**
+ * How long an action waits for a free connection before it fails. It allows for the parallel requests of one action.
+ */
 const ACTION_WAIT_MS = 2_000;
 
 const BUSY =

@@ -26,7 +26,7 @@ function callerOf(key: string): Promise<Caller> {
   return ask(sessionPath("api/skep/v1/whoami", key));
 }
 
-/** The fixed address of what the page shows. */
+/** The address of what the page shows, without the session's key in its path. */
 export function currentTarget(): string {
   return DASHBOARD_PATH + location.search + location.hash;
 }

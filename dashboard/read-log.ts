@@ -100,7 +100,8 @@ export async function readKeptLog(
     return { all, isCut: false };
   };
   const whole = await readUpToLimit();
-  // Nodes send the oldest lines first, so a log that was cut lacks the newest. The half leaves room for longer lines.
+  // If the log was cut, it lacks its newest lines, because nodes send the oldest first. So read the tail of each
+  // replica instead, with half as many lines in all, which leaves room for longer ones.
   const tail = Math.ceil(whole.all.length / 2 / Math.max(1, replicas));
   const { all, isCut } = whole.isCut ? await readUpToLimit(tail) : whole;
   const warnings = all.filter(({ taskId }) => taskId === "").map(({ text }) => text);

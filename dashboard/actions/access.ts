@@ -50,7 +50,10 @@ function quotaFields(team?: Team): readonly Field[] {
   }));
 }
 
-/** Only the edited limits: the others are shown rounded, and another admin may have changed them. */
+/**
+ * The limits that the user has edited. The others are not sent: they are shown rounded, and another admin may have
+ * changed them.
+ */
 function quotaOf(values: Values, team?: Team): QuotaRequest {
   const edited = QUOTA_RESOURCES.filter((name) => values(name).trim() !== limitText(name, team));
   return Object.fromEntries(edited.map((name) => [name, values(name).trim() || "none"]));

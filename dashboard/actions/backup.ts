@@ -23,7 +23,7 @@ const BACKUP = {
   ],
 } as const;
 
-/** Makes a set of backups of the service's volumes on the nodes, as its schedule does. */
+/** Makes a backup set (one backup of all volumes of a replica) of the service on the nodes, as its schedule does. */
 export function backUpNow(service: Service): Action {
   const name = serviceName(service);
   const needs = "POST /skep/v1/services/:id/backup";
@@ -48,7 +48,10 @@ function planLines({ Volumes, Stopped, Uncovered, Warnings }: RestorePlan): read
   ];
 }
 
-/** It does only what its dialog has shown: the managers refuse a plan that is no longer current. */
+/**
+ * The action for a restore. It does only what its dialog has shown: the managers refuse a plan that is no longer
+ * current.
+ */
 function restore(name: string, body: RestoreDataRequest, warnings: readonly string[] = []): Action {
   let plan: RestorePlan | undefined;
   return {

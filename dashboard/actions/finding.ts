@@ -38,7 +38,8 @@ function stoppedDependencies({ Spec }: Service, { services }: Swarm): readonly S
 export function findingActions({ Code, Subject, Next }: Finding, swarm: Swarm): readonly Action[] {
   const service = swarm.services.find(({ ID }) => ID === Subject.ID);
   const node = swarm.nodes.find(({ ID }) => ID === Subject.ID);
-  // Without an update status, the previous spec may be a bad release: a start erases the status that says it was rolled back.
+  // Offer no rollback without an update status: the previous spec may be a bad release, because starting a stopped
+  // service erases the status that says it was rolled back.
   const back = service?.UpdateStatus && mayGoBack(service) ? [rollBack(service)] : [];
   switch (Code) {
     case "update-waits":
@@ -64,12 +65,13 @@ export function findingActions({ Code, Subject, Next }: Finding, swarm: Swarm): 
     case "volume-backup-lost":
       return service ? [backUpNow(service)] : [];
     case "restore-unfinished":
-      // The advice may be an undo, or a restore to an earlier time, which the latest set is no substitute for.
+      // Offer no restore if the finding advises an undo or a restore to an earlier time. Restoring the latest backup is
+      // no substitute for those.
       return service && !Next.includes(" --") && !Next.includes("project/")
         ? [restoreLatest(service, service.HalfRestoredSlots?.[0] ?? 0)]
         : [];
     case "volume-deleted":
-      // Further replicas have sound data, which a restore of the service would replace too.
+      // Only with one replica: any others have sound data, which a restore of the service would replace too.
       return service?.Spec.Mode?.Replicated?.Replicas === 1 ? [restoreLatest(service, 0)] : [];
     case "tasks-failing":
       return service ? [...back, editEnvironment(service)] : [];

@@ -113,7 +113,10 @@ function dataLines(node: Node, { copies, failure }: NodeData): readonly string[]
   ];
 }
 
-/** The managers refuse it if the node's data differs from what was shown, and without `force` if the node has come back. */
+/**
+ * The removal of a node. The managers refuse it if the node's data differs from what was shown, and without `force` if
+ * the node has come back.
+ */
 function remove(node: Node): Action {
   const name = nodeName(node);
   let seen: string | undefined;

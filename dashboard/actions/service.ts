@@ -230,7 +230,8 @@ export function rolloutActions(service: Service): readonly Action[] {
     command: () => swarmLine(`service update --${verb}`, name),
     beginsRollout: verb !== "pause",
     run(_, { api }) {
-      // A pause or an abort means the same at every step.
+      // `continue` is refused if the rollout has moved to another step since the user saw it. A pause or an abort means
+      // the same at every step, so only the spec must be unchanged.
       const seen = verb === "continue" ? Fingerprints?.Step : Fingerprints?.Spec;
       return send(api, `POST /skep/v1/services/:id/${verb}`, { id, query: { seen } });
     },
@@ -254,7 +255,10 @@ export function serviceActions(service: Service): readonly Action[] {
   ];
 }
 
-/** It does only what its dialog has shown: the manager refuses a plan that is no longer current. */
+/**
+ * The rollback of a stack. It does only what its dialog has shown: the manager refuses a plan that is no longer
+ * current.
+ */
 export function rollBackStack(name: string): Action {
   const needs = "POST /skep/v1/stacks/:name/rollback";
   let Planned = "";

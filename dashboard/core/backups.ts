@@ -35,7 +35,10 @@ export function setsOf(
   return sets.toSorted((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
 }
 
-/** The managers remember only the latest pass, so an older set that has passed has no result. */
+/**
+ * The result of a set's drill: a test restore into temporary volumes, followed by the service's check. The managers
+ * remember only the latest pass, so an older set that has passed has no result.
+ */
 export function drillState({ Set: set, ID, IsSetIncomplete, service }: BackupSet): State {
   const { FailedSets = [], PassedSets = [] } = service?.DrillStatus ?? {};
   if (IsSetIncomplete) return { tone: "bad", text: "incomplete" };

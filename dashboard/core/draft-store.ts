@@ -16,10 +16,13 @@ interface TextStorage {
   setItem(key: string, text: string): void;
 }
 
-/** Its number changes with the fields of a draft. */
+/** The key in the browser's storage. Its number has to change whenever the fields of a draft do. */
 const KEY = "skep.drafts.1";
 
-/** A draft need not be valid YAML, so every `content` counts, except under a top-level `configs` without anchors. */
+/**
+ * Whether a Compose file may have an inline secret. A draft need not be valid YAML, so every `content` counts, except
+ * under a top-level `configs` without anchors.
+ */
 function mayHoldSecret({ text }: { readonly text: string }): boolean {
   const rest = text.replace(/^configs:.*(?:\r?\n(?:[ #].*)?$)*/m, (block) =>
     /:\s+&\w/.test(block) ? block : "",

@@ -1,6 +1,6 @@
 /** How the page asks its server for the logs of several services: as for one, with their IDs separated by commas. */
 
-/** Each service is a request to swarmd. */
+/** The most services in one request, each of which costs a request to swarmd. */
 export const JOINED_LOGS_MAX = 50;
 
 /** The parameter of the query that marks such a request. */

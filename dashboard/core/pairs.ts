@@ -40,7 +40,9 @@ export function changesOf(before: Pairs, text: string): PairChanges {
   };
 }
 
-/** Applies them to `KEY=value` entries, which others may have changed meanwhile. The rest keep their text and order. */
+/**
+ * Applies changes to `KEY=value` entries, which others may have changed meanwhile. The rest keep their text and order.
+ */
 export function changedEntries(
   entries: readonly string[],
   { set, removed }: PairChanges,

@@ -22,7 +22,10 @@ export interface ServiceRow extends Count {
   readonly run: Run | undefined;
 }
 
-/** The count that `swarm status` shows too. That of a job is about its present run, and so comes from its tasks. */
+/**
+ * The managers' task count, which `swarm status` shows too. Undefined for a stopped service, and for a job, whose count
+ * is about its present run and so comes from its tasks.
+ */
 function managersCount(service: Service): Count | undefined {
   const { Spec, ServiceStatus: status } = service;
   if (!status || isJob(service) || isStopped(Spec)) return undefined;
@@ -36,7 +39,8 @@ export function serviceRows(
 ): readonly ServiceRow[] {
   const tasks = tasksByService(swarm.tasks);
   const levels = levelsOf(findings);
-  // Findings are read less often than the lists, so that of a failed run may outlast the run.
+  // Findings are read less often than the lists, so a `job-failed` finding may still be there after the next run has
+  // completed. It is ignored for completed runs.
   const ofCompleted = levelsOf(findings.filter(({ Code }) => Code !== "job-failed"));
   return services.map((service) => {
     const own = tasks.get(service.ID) ?? [];

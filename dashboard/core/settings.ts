@@ -24,7 +24,7 @@ function settingText(label: string, value: string): string {
   return `${name}: ${value === "false" ? "no" : value}`;
 }
 
-/** All but those for sites: `Backup schedule: 0 3 * * *`. */
+/** All settings except those for sites (domains of the swarm's proxy): `Backup schedule: 0 3 * * *`. */
 export function optionTexts(labels: Labels): readonly string[] {
   return Object.entries(labels ?? {})
     .filter(([label]) => label.startsWith("skep.") && !label.startsWith(HTTPS_LABEL))

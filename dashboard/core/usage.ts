@@ -1,8 +1,8 @@
 import type { UsagePoint } from "../../contract/api/skep-types.ts";
 
 /**
- * Undefined without a measurement. The history has zeros there, and every running task uses memory. A kernel without
- * the memory controller measures only CPUs.
+ * A point's CPU or memory usage; undefined without a measurement. The history has zeros then, which are recognisable
+ * because every running task uses memory. A kernel without the memory controller measures only CPUs.
  */
 export function measured(
   point: UsagePoint | undefined,

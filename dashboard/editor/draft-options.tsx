@@ -83,7 +83,7 @@ export function DraftOptions(props: {
     />
   );
   const isEdit = draft.base.Files.length > 0;
-  // Browsers give only the name of a file.
+  // Browsers give only a file's name. If exactly one file of the last deployment has that name, use its path.
   const placed = (file: KeptFile): KeptFile => {
     const paths = draft.base.Inputs?.Paths ?? [];
     const [Path, other] = paths.filter((path) => `/${path}`.endsWith(`/${file.Path}`));

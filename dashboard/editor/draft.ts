@@ -145,7 +145,8 @@ function bodyOf(draft: Draft): BodyOf<"POST /skep/v1/stacks/:name"> {
         Data: base64Of(text),
       },
   );
-  // The form shows these options if they are known, so an empty field is meant.
+  // If the deployed profiles and `AllowPrivileged` are known, the form has shown them, so an empty field means to unset
+  // them.
   const isKnown = base.Inputs !== undefined;
   return {
     Files: [...others, ...encoded],
@@ -201,7 +202,7 @@ export function deployLine(draft: Draft, isCompose: boolean): string {
     ...wordsOf(draft.profiles).flatMap((profile) => ["--profile", profile]),
     ...(draft.prune ? ["--prune"] : []),
     ...(draft.data ? ["--data", draft.data] : []),
-    // `swarm up` always allows that, and has no such flag.
+    // `swarm up` always allows privileged settings, and has no such flag.
     ...(draft.allowPrivileged && !isCompose ? ["--allow-privileged"] : []),
   ];
   return isCompose

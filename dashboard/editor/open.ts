@@ -27,7 +27,7 @@ const THEME = EditorView.theme({
   ".cm-cursor": { borderColor: "var(--text)" },
   ".cm-gutters": { background: "var(--back)", color: "var(--quiet)", borderColor: "var(--line)" },
   ".cm-activeLine, .cm-activeLineGutter": { background: "var(--hover)" },
-  // The originals are data URLs, which the page may not load.
+  // CodeMirror's own images for error marks are data URLs, which the page's Content-Security-Policy forbids.
   ".cm-lintRange-error": { backgroundImage: "none", textDecoration: "underline wavy var(--bad)" },
   ".cm-lint-marker-error": { content: "normal", background: "var(--bad)", borderRadius: "50%" },
   ".cm-selectionBackground": { background: "var(--selection) !important" },

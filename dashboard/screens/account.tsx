@@ -6,11 +6,15 @@ import { usePage } from "../page-context.ts";
 import { chosenTeam, teamLink } from "../session.ts";
 import { useAnswer } from "../use-answer.ts";
 
-/** Offered to those who can act in several places. The page is loaded again, so that nothing of the old team stays. */
+/**
+ * A choice between the user's teams and the whole swarm, offered if there are several. Switching reloads the page, so
+ * that nothing of the old team stays.
+ */
 function TeamSwitcher({ caller }: { readonly caller: Caller }): JSX.Element | null {
   const { value: teams = [] } = useAnswer("GET /skep/v1/teams", {}, caller);
   const { Grants = [], Label, Team = "" } = caller;
-  // Without a team, a request acts where the role is highest.
+  // A request without a team acts wherever the user's role is highest. So offer the whole swarm only if no team gives a
+  // higher role.
   const everywhere = Grants.filter((grant) => !grant.Team);
   const hasSwarm =
     Label === "" ||

@@ -57,12 +57,14 @@ export function Operations(props: {
   );
 }
 
-/** Whether an operation is shown above the table of backups, which has those that have succeeded. */
+/**
+ * Whether an operation is shown above the table of backups. A backup that has succeeded is not, since the table has it.
+ */
 export function isBesideBackups({ Kind, Phase }: DataOperation): boolean {
   return Kind === "restore" || (Kind !== "move" && Phase !== "succeeded");
 }
 
-/** The sets of backups that belong to `services`, or else all of them. */
+/** The backup sets (each is one backup of all volumes of a replica) that belong to `services`, or else all of them. */
 export function BackupSets(props: {
   readonly answer: Answer<VolumeBackups>;
   readonly services: readonly Service[];
