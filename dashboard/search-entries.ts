@@ -22,7 +22,7 @@ import { MENU } from "./menu.ts";
 import { editorLink, logLink, nodeLink, serviceLink, stackLink, terminalLink } from "./route.ts";
 import type { OwnRouteKey } from "../contract/routes/table.ts";
 
-/** Entries that are shown, and objects whose actions are searched. */
+/** Maximum number of entries shown, and of objects in each group whose actions are searched. */
 const SHOWN_MAX = 30;
 const DEPLOY = "POST /skep/v1/stacks/:name";
 const LOGS = "GET /services/:id/logs";
@@ -49,7 +49,9 @@ const SYNONYMS: readonly (readonly [RegExp, string])[] = [
   [/^screen Teams/, "users members roles tokens quota"],
 ];
 
-/** The lists besides those of the swarm that is followed. */
+/**
+ * The searchable objects that are not part of `Swarm`, which the page keeps up to date. They are fetched separately.
+ */
 export interface Others {
   readonly secrets: readonly SecretOrConfig[];
   readonly configs: readonly SecretOrConfig[];
@@ -213,7 +215,7 @@ export function search(
   const ofObjects = [...acted].flatMap(
     ({ names, more }) => more?.().map((entry) => ({ ...entry, names })) ?? [],
   );
-  // A service and each of its volumes offer the same backup.
+  // A service and each of its volumes offer the same "Back up" action, so merge those entries into one.
   const alike = groupBy(ofObjects, (entry) =>
     entry.title.startsWith("Back up ") ? entry.title : entry,
   );

@@ -3,7 +3,9 @@ import { DASHBOARD_PATH } from "../contract/api/extensions.ts";
 
 const KEY_ITEM = "skep.session";
 
-/** The event of `window` after a 401. The session may have ended, or a registry may want a login. */
+/**
+ * The event that `window` gets after a 401. The session may have ended, or an image registry may have refused a login.
+ */
 export const UNAUTHENTICATED = "skep-unauthenticated";
 
 /** A tab keeps its session when somebody else logs in on another tab. */

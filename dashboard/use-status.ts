@@ -15,7 +15,10 @@ export interface PageStatus {
   readonly stacks: Answer<readonly StackRecord[]>;
 }
 
-/** The sites have no events, but their state follows the ready tasks of their services. */
+/**
+ * Reads the sites (domains that the proxy serves). They have no events, so they are also read again whenever the number
+ * of ready tasks of their services changes, on which their state depends.
+ */
 export function useSites(view: View): Answer<readonly Site[]> {
   const ready = view.swarm.services
     .filter(({ Spec }) => Spec.Labels?.[HTTPS_LABEL])
@@ -23,7 +26,9 @@ export function useSites(view: View): Answer<readonly Site[]> {
   return useAnswer("GET /skep/v1/sites", {}, `${useRefreshKey(view)} ${ready.join()}`);
 }
 
-/** An earlier answer says nothing about now. */
+/**
+ * The answer's value, unless the last request failed: the value is then from an earlier request, and may be outdated.
+ */
 const current = <T>({ value, error }: Answer<T>): T | undefined =>
   error === "" ? value : undefined;
 

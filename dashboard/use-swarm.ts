@@ -25,7 +25,10 @@ function focusOf(route: Route, { swarm }: Followed): Focus | undefined {
   return service && { kind: "service", id: service.ID };
 }
 
-/** Follows the swarm while the server answers. It is read again when the focus or `done` changes. */
+/**
+ * Follows the swarm while the server answers. It is read again when the object whose tasks are shown changes, or when
+ * `done` does, which counts the user's completed actions.
+ */
 export function useSwarm(route: Route, done: number, { lostAt, revision }: Contact): Followed {
   const [known, setKnown] = useState<Followed>({ changes: 0 });
   const shown = useRef<Focus | undefined>(undefined);
@@ -43,7 +46,8 @@ export function useSwarm(route: Route, done: number, { lostAt, revision }: Conta
     });
     return () => closing.abort();
   }, [lostAt, revision]);
-  // A deployment leads to its stack's screen, and not every user gets events about it.
+  // Also read again on entering a stack's screen: the editor goes there after a deployment, and not every user gets
+  // events about that deployment.
   useEffect(() => renew.current(), [shown.current?.id, done, route.screen === "stack"]);
   return known;
 }

@@ -19,14 +19,14 @@ import { Actions } from "../ui/layout.tsx";
 import type { View } from "./view.ts";
 import { useAnswer } from "../use-answer.ts";
 
-/** Findings shown at first. */
+/** Number of findings (problems that the health checks report) shown until the user asks for more. */
 const SHOWN = 3;
 
 /** The scheduler's suggestion for making a task schedulable. Fetched once per task and reason. */
 function SmallestChange({ task, why }: Record<"task" | "why", string>): JSX.Element {
   // An error is not shown: the reason still is, and the command gives details.
   const verdicts = useAnswer("GET /skep/v1/tasks/:id/why", { id: task }, why).value;
-  // The finding of a replica that waits for its data has that advice already.
+  // For a replica that waits for its data, the finding's own text already says what to do.
   const text = verdicts?.Wait ? "" : verdicts?.SmallestChange;
   return <>{text && <p class="help">Smallest change that helps: {text}</p>}</>;
 }

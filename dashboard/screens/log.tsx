@@ -49,9 +49,10 @@ interface Log extends Partial<KeptLog> {
 }
 
 /**
- * Follows a log until `signal` aborts, and asks again when it breaks off. Each later answer begins with as many lines of
- * each replica as the screen shows, so the lines on the screen have no gap. The managers never end a log that is
- * followed, so one that `isComplete` is followed only to wait for lines that are missing.
+ * Follows a log until `signal` aborts, and asks again when it breaks off. Each later answer begins with as many lines
+ * of each replica as the screen shows, so the lines on the screen have no gap. The managers never end a followed log,
+ * so the log of an ended task (`isComplete`) is first read without following. It is followed only if that read brings
+ * warnings, to wait for the lines that are missing.
  */
 async function followLog(
   { source, isComplete = false }: Part,
@@ -124,7 +125,7 @@ interface Props {
   /** For the file of a download. */
   readonly name: string;
   readonly whole: Part;
-  /** What a part is, and the text for a chosen one that has gone. */
+  /** `partName` labels the list of parts, such as "Replica". `goneText` stands for a chosen part that has gone. */
   readonly partName: string;
   readonly goneText: string;
   readonly parts: readonly Part[];

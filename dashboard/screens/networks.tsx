@@ -24,7 +24,7 @@ const AT_ONCE = 4;
 
 interface Subnet extends SubnetUsage {
   readonly name: string;
-  /** Only in the row of its first subnet. */
+  /** Set only in the row of the network's first subnet, so that the network's actions are offered once. */
   readonly network?: Network | undefined;
 }
 

@@ -86,7 +86,7 @@ function NodeCard(props: {
           </p>
           <div class="tiles">
             {tilesOf(tasks, names).map(({ id, service, state, title }) => (
-              // The node's page leads to the same services.
+              // The tiles are left out of the tab order, because the node's page links to the same services.
               <a
                 key={id}
                 tabIndex={-1}
@@ -107,7 +107,7 @@ function NodeCard(props: {
 }
 
 export function NodeMap({ swarm, usage }: { swarm: Swarm; usage: Usage | undefined }): JSX.Element {
-  // Rendered one frame after the rest, because both would not fit in one frame.
+  // The map is rendered one frame after the rest of the screen, because rendering both would take longer than a frame.
   const isDue = useLater(() => true, []);
   const columns = useMemo(() => (isDue ? columnsOf(swarm) : []), [swarm, isDue]);
   const names = useMemo(

@@ -27,7 +27,7 @@ function Loss({ node, swarm }: { readonly node: Node; readonly swarm: Swarm }): 
     { query: { down: [node.ID] } },
     key,
   );
-  // Not every role may ask.
+  // Errors are not shown, because not every role may ask for the forecast.
   if (!value || error !== "" || !fitsQuorum(value, node, swarm.nodes)) return <></>;
   return (
     <p class="quiet">

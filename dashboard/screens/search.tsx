@@ -11,7 +11,7 @@ const ASKED_NODES_MAX = 100;
 
 const NONE: Others = { secrets: [], configs: [], networks: [], volumes: [], images: [], teams: [] };
 
-/** The other lists, as they arrive. Those that the user may not read stay empty. */
+/** The lists of objects that the page does not follow, as they arrive. Those that the user may not read stay empty. */
 function useOthers(asksNodes: boolean): Others {
   const [others, setOthers] = useState(NONE);
   useEffect(() => {

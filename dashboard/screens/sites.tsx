@@ -11,7 +11,9 @@ import { Table, type Column } from "../ui/table.tsx";
 import { useAnswer, type Answer } from "../use-answer.ts";
 import type { View } from "./view.ts";
 
-/** No event announces a certificate, so the list is read again this often. */
+/**
+ * No event announces a new certificate, so the list of sites (domains that the proxy serves) is read again this often.
+ */
 const REFRESH_MS = 5_000;
 
 const TONES: Readonly<Record<Site["State"], Tone>> = {
@@ -23,7 +25,7 @@ const TONES: Readonly<Record<Site["State"], Tone>> = {
   maintenance: "warn",
 };
 
-/** A name with a wildcard leads nowhere. */
+/** A site's URL as a link, or as plain text if it has a wildcard, which a browser cannot open. */
 function SiteLink({ url }: { readonly url: string }): JSX.Element {
   if (url.includes("*")) return <span>{url}</span>;
   return (

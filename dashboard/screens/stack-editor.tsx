@@ -84,7 +84,7 @@ export function StackEditorScreen({
     setReviewed(undefined);
     setUploads((count) => count + 1);
   };
-  /** `own` with what the user has typed while a request was under way. */
+  /** The draft `own`, or its newer version if the user has typed while a request was under way. */
   const latest = (own: Draft): Draft => drafts.get(name)?.draft ?? own;
   const merge = async (own: Draft, base: KeptStack): Promise<void> => {
     const mergeYaml = await loadMerge();
@@ -92,7 +92,10 @@ export function StackEditorScreen({
     drafts.set(name, merged);
     replace(merged);
   };
-  /** A deployment of the draft's own files is no conflict: the answer to it may have been lost. */
+  /**
+   * Handles a stack whose stored files (`base`) have changed since the draft began. That is a conflict, unless they are
+   * the draft's own files: the draft may have been deployed, and the reply lost.
+   */
   const meet = async (own: Draft, base: KeptStack): Promise<void> => {
     setReviewed(undefined);
     if (!hasFilesOf(latest(own), base)) return setNewer(base);
@@ -178,7 +181,7 @@ export function StackEditorScreen({
   };
   const carryOut = (plan: StackPlan): void =>
     orConflict(async () => {
-      // Navigating to another screen does not abort it.
+      // The deployment gets a signal of its own, so that navigating to another screen does not abort it.
       await deploy(draft, plan, new AbortController().signal).finally(() => setReviewed(undefined));
       if (latest(draft) !== draft)
         return setNote("The plan was deployed. What you have edited since is still a draft.");

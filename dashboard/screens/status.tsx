@@ -12,7 +12,7 @@ import { NodeStateLabel, StateLabel } from "../ui/state.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { SiteLinks } from "./sites.tsx";
 
-/** The worst come first, and the others have their own screens. */
+/** Maximum numbers of items shown. The least healthy come first, and the rest can be seen on other screens. */
 const PROJECTS_MAX = 12;
 const NODES_MAX = 12;
 const SITES_MAX = 3;

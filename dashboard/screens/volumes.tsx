@@ -40,7 +40,7 @@ function stateOf(volume: NodeVolume): JSX.Element | undefined {
   return state && <StateLabel {...state} />;
 }
 
-/** A phone has no room for the column of states. */
+/** The volume's name. On a phone, which has no room for the State column, its state is shown below it. */
 function nameOf(volume: NodeVolume, swarm: Swarm): JSX.Element {
   return (
     <>
@@ -75,7 +75,8 @@ function movesIn(
     const isTarget = ({ Name, NodeID }: NodeVolume): boolean =>
       Name === incomingName(from.Name) && NodeID !== from.NodeID;
     const to = busy.find(isTarget);
-    // A restore of several replicas fills an incoming volume beside each of their copies.
+    // The receiving volume is `NAME.skep-incoming`. A restore of several replicas fills one on each replica's node, so
+    // it is no move if that node uses a volume NAME of its own.
     const isUsedThere = busy.some(
       ({ Name, NodeID, Users }) => NodeID === to?.NodeID && Name === from.Name && Users.length > 0,
     );
@@ -85,7 +86,10 @@ function movesIn(
   });
 }
 
-/** The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action, and while one runs. */
+/**
+ * The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action,
+ * and while a volume is busy.
+ */
 export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
   const { done } = usePage();
   const [round, setRound] = useState(0);
@@ -103,7 +107,7 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
     [answer],
   );
   const backups = useAnswer("GET /skep/v1/volume-backups", {}, done);
-  // A volume of the same name may hold other data, so the lineage has to match.
+  // A volume of the same name may hold other data, so the backup's `DataID` has to match too.
   const lastBackup = ({ Name, DataID }: NodeVolume): string => {
     const times = (backups.value?.Backups ?? [])
       .filter((one) => one.Volume === Name && one.DataID === DataID && !one.IsSetIncomplete)

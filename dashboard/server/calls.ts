@@ -9,7 +9,7 @@ export function pageRoute(method: string, path: string): RouteKey | undefined {
   return key && ROUTES[key].traits.includes("dashboard") ? key : undefined;
 }
 
-/** The same for a request whose answer may have no end. */
+/** Like `pageRoute`, but only for routes that stream, and whose answer may have no end. */
 export function streamRoute(method: string, path: string): RouteKey | undefined {
   const key = pageRoute(method, path);
   return key && ROUTES[key].traits.includes("streams") ? key : undefined;

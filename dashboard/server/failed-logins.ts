@@ -4,7 +4,7 @@ import type { Clock } from "../../lib/clock.ts";
 export const FAILURES_MAX = 10;
 export const FAILURE_WINDOW_MS = 5 * 60_000;
 
-/** Addresses that are counted. With more, all the others are limited. */
+/** Maximum number of addresses that are tracked. While that many are, every other address counts as limited. */
 export const ADDRESSES_MAX = 4_096;
 
 export class FailedLogins {

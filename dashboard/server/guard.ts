@@ -3,8 +3,9 @@ import type { IncomingHttpHeaders } from "node:http";
 const PLAIN_LOOPBACK = /^http:\/\/(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/;
 
 /**
- * The origin that the page must have, for a request that no link has announced. It has TLS, here or at a proxy, unless
- * it is on a loopback address. So a name that someone has pointed to this machine does not count.
+ * The origin that the page must have, if the request's session has no origin from a one-time link. It must be HTTPS
+ * (served here or by a proxy), unless it is a loopback address. So a page on plain HTTP under a DNS name that someone
+ * has pointed to this machine does not count.
  */
 export function ownOrigin({ host = "", origin = "" }: IncomingHttpHeaders): string {
   return `${PLAIN_LOOPBACK.test(origin) ? "http" : "https"}://${host}`;
@@ -28,7 +29,7 @@ export function foreign(
   return undefined;
 }
 
-/** The same for requests of the page's scripts, which no address bar sends. */
+/** Like `foreign`, for requests that only the page's scripts send. These never come from the address bar. */
 export function foreignToPage(
   method: string,
   headers: IncomingHttpHeaders,
@@ -39,7 +40,7 @@ export function foreignToPage(
   return foreign(method, headers, origin);
 }
 
-/** The same for a page's WebSocket. It has the method GET and may change things, so its origin must be named. */
+/** Like `foreignToPage`, for a WebSocket. Its method is GET, but it may change things, so it must name its origin. */
 export function foreignToSocket(headers: IncomingHttpHeaders, origin: string): string | undefined {
   return foreignToPage("POST", headers, origin);
 }

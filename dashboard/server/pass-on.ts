@@ -52,9 +52,9 @@ export async function bodyOf(request: http.IncomingMessage, bytesMax: number): P
 
 async function passAnswer(call: Call, response: http.ServerResponse, asker: Asker): Promise<void> {
   const body = await asker.api.stream({ ...call, headers: { [CLIENT_HEADER]: asker.client } });
-  // The browser may have gone while swarmd was thinking.
+  // The browser may have disconnected while waiting for swarmd's answer.
   if (response.destroyed) return void body.destroy();
-  // Streams have to arrive at once; lists are long.
+  // Streams are not compressed, because that would delay their data. Other answers are, because lists are long.
   const isStream = /^\/events$|\/logs$/.test(call.path);
   response.writeHead(200, isStream ? {} : { "Content-Encoding": "gzip" });
   response.flushHeaders();

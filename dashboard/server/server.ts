@@ -38,7 +38,7 @@ export interface DashboardModules {
   readonly clock: Pick<Clock, "after" | "monotonic">;
   readonly random: Pick<Random, "bytes">;
   readonly page: ReadonlyMap<string, PageFile>;
-  /** Without them, links are the only login. */
+  /** Logins by token or identity provider. If this is missing, one-time links are the only way to log in. */
   readonly logins?: Logins;
 }
 
@@ -95,7 +95,7 @@ export class DashboardServer {
   }
 
   upgrade(request: http.IncomingMessage, connection: Duplex, head: Buffer): void {
-    // It closes after an error, which is all that matters.
+    // The connection closes itself after an error, so the error needs no handling.
     connection.on("error", () => {});
     this.#upgrade(request, connection, head).catch((error: unknown) =>
       refuseUpgrade(connection, error),

@@ -46,7 +46,7 @@ export class Session {
     this.link = `${DASHBOARD_PATH}open/${newSecret(random)}`;
     this.#clock = clock;
     this.#cookie = newSecret(random);
-    // Each request and terminal is a listener.
+    // Each request and terminal of the session listens to this signal, so lift Node's limit on listeners.
     setMaxListeners(0, this.signal);
     this.#cancelEnd = clock.after(LINK_LIFETIME_MS, () => this.end());
   }

@@ -98,7 +98,10 @@ export class Streams {
     await pass(call, sink, { ...asker, signal: link.signal });
   }
 
-  /** Each line is an answer of swarmd, so the heartbeat also stops if only `swarm dashboard` still runs. */
+  /**
+   * Sends heartbeats. Each is an answer of swarmd to `whoami`, so they also stop if swarmd is gone while
+   * `swarm dashboard`, which serves the page, still runs.
+   */
   async #beat(asked: Asked, sink: Sink, signal: AbortSignal): Promise<void> {
     sink.open();
     for (;;) {

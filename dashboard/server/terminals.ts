@@ -54,7 +54,7 @@ export class Terminals {
   ): void {
     const asked = readAsked(url);
     this.#server.handleUpgrade(request, connection, head, (socket) => {
-      // It closes after an error, which is all that matters.
+      // The socket closes itself after an error, so the error needs no handling.
       socket.on("error", () => {});
       this.#keys.set(socket, key);
       const own = [...this.#server.clients].filter((one) => this.#keys.get(one) === key);

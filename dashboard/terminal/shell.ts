@@ -48,7 +48,7 @@ function connect(
     for (let at = 0; at < bytes.length; at += MESSAGE_BYTES_MAX)
       send(bytes.subarray(at, at + MESSAGE_BYTES_MAX));
   };
-  // From now on, nothing that is typed is lost.
+  // Focus the terminal only once the socket is open, because anything typed earlier would be lost.
   socket.addEventListener("open", () => terminal.focus());
   socket.addEventListener("message", ({ data }: MessageEvent<string | ArrayBuffer>) => {
     if (typeof data === "string") end = JSON.parse(data) as EndMessage;

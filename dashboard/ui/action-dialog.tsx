@@ -18,7 +18,7 @@ const ANSWER_MS = 5_000;
 
 interface Run {
   readonly phase: "asking" | "running" | "done";
-  /** The managers finish it without the page. */
+  /** The managers have stored the request, and finish it even if the page is closed. */
   readonly isStored?: boolean;
   /** An operation has begun, which the page's server follows to its end. */
   readonly hasBegun?: boolean;
@@ -113,7 +113,7 @@ export function ActionDialog(props: {
     return () => removeEventListener("beforeunload", ask);
   }, [needsPage]);
   const canClose = !isRunning || goesOn || action.isCancellable;
-  // A question belongs to the screen on which it was asked.
+  // If the user navigates away before confirming, close the dialog: it belongs to the screen on which it was opened.
   const [screen] = useState(location.hash);
   useEffect(() => {
     if (run.phase === "asking" && location.hash !== screen) onClose();
@@ -160,7 +160,8 @@ export function ActionDialog(props: {
     if (notes.length === 0) onClose();
     else note({ phase: "done", step: "", notes });
   };
-  // Nobody deletes or stops something before the dialog has said what.
+  // An action is offered unless it is done, or its forecast found nothing to do. A destructive one cannot be submitted
+  // until the forecast has said what it affects.
   const isOffered = run.phase !== "done" && (!isComplete || action.hasPlan?.() !== false);
   const canSubmit =
     isLive &&

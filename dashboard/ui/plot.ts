@@ -1,4 +1,4 @@
-/** Loaded with the first chart. */
+/** Draws charts. This module is loaded on demand, when the first chart is shown. */
 import uPlot from "uplot";
 
 const HEIGHT = 112;

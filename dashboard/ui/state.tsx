@@ -7,7 +7,10 @@ export function StateLabel({ tone, text }: State): JSX.Element {
   return <span class={`state ${tone}`}>{text}</span>;
 }
 
-/** The state of a node or of the quorum. A good one is unknown while the page is not live, since that may be why. */
+/**
+ * The state of a node or of the quorum. While the page gets no updates, a good state is shown as unknown, because the
+ * failure of that node or of the quorum may be the cause.
+ */
 export function NodeStateLabel(state: State): JSX.Element {
   const isKnown = usePage().isLive || state.tone !== "good";
   return isKnown ? <StateLabel {...state} /> : <StateLabel tone="idle" text="unknown" />;
