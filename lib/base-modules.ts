@@ -3,7 +3,9 @@ import type { WithFaults } from "./faults.ts";
 import type { Logger } from "./log.ts";
 import type { Random } from "./random.ts";
 
-/** What most shells are given instead of using the machine's own, so that a simulation can replace it. */
+/**
+ * The clock, randomness and logger that most code with I/O gets as parameters, so that a simulation can replace them.
+ */
 export interface BaseModules extends WithFaults {
   readonly clock: Clock;
   readonly random: Random;

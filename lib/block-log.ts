@@ -16,7 +16,10 @@ export function threadCpuMs(): number {
   return (user + system) / 1_000;
 }
 
-/** Appends the blocks of this thread to `file`, for as long as it runs. Throws if the file cannot be opened. */
+/**
+ * Appends the CPU time of each long round of this thread's event loop to `file`, for as long as the thread runs. Throws
+ * if the file cannot be opened.
+ */
 export function logBlocks(file: string): void {
   const fd = openSync(file, "a", 0o600);
   let beforeMs = threadCpuMs();
@@ -25,7 +28,7 @@ export function logBlocks(file: string): void {
     // A write that fails, as on a full disk, loses only that line.
     if (nowMs - beforeMs >= BLOCK_MS_MIN) write(fd, `${(nowMs - beforeMs).toFixed(1)}\n`, () => {});
     beforeMs = nowMs;
-    // Without a reference, it runs once in each round and never causes one.
+    // With `unref`, the callback runs once in each round of the event loop, but never causes a round itself.
     setImmediate(onRound).unref();
   };
   setImmediate(onRound).unref();

@@ -1,4 +1,7 @@
-/** Learns which image a run of `docker build` has made. Its name does not tell, because another build may move that. */
+/**
+ * Learns which image a run of `docker build` has made. The image's tag does not tell, because another build may move
+ * it.
+ */
 import { readFileSync, rmSync } from "node:fs";
 import { tryOr } from "./errno.ts";
 
@@ -6,7 +9,10 @@ export interface BuildResult extends Disposable {
   /** For `docker build`. */
   readonly options: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** The engine knows the image by one of these. None if docker has other temporary files than this process, as in a snap. */
+  /**
+   * The IDs by one of which the engine knows the image. Empty if docker sees another temporary directory than this
+   * process, as it does in a snap.
+   */
   ids(): readonly string[];
 }
 

@@ -8,8 +8,8 @@ export { sleep } from "./sleep.ts";
 export type Cancel = () => void;
 
 /**
- * The source of time for all shells. Production uses {@link systemClock}; simulations pass their own, so that a
- * whole cluster can run in virtual time.
+ * The source of time for all code with I/O or timers. Production uses {@link systemClock}; simulations pass their own,
+ * so that a whole cluster can run in virtual time.
  */
 export interface Clock {
   /** Wall clock, milliseconds since the Unix epoch. For timestamps shown to people. */
@@ -31,7 +31,7 @@ export interface Clock {
 /** The maximum duration of one Node timer, 24 days. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The process's real clock. Timers do not keep the process alive by themselves unless `ref`. */
+/** The process's real clock. A pending timer keeps the process alive. */
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
@@ -50,7 +50,8 @@ export const systemClock: Clock = {
   stalls: () => (stallMeter ??= startStallMeter()).read(performance.now()),
 };
 
-// A copy with other timers must not get the stalls of real time: `afterAwake` could start its timer again without end.
+// `stalls` is not enumerable, so that `{ ...systemClock, after }` does not inherit it. With other timers but the stalls
+// of real time, `afterAwake` could restart its timer without end.
 Object.defineProperty(systemClock, "stalls", { enumerable: false });
 
 let stallMeter: StallMeter | undefined;

@@ -10,7 +10,10 @@ export interface Schedule {
 /** Time zone of schedules without one. It does not depend on the manager's location. */
 const DEFAULT_TIME_ZONE = "UTC";
 
-/** The leader asks about the backup of every service again and again, and an answer takes a tenth of a millisecond. */
+/**
+ * Maximum number of cached results. The leader keeps asking when each service's next backup is due, and computing one
+ * answer takes a tenth of a millisecond.
+ */
 const KNOWN_MAX = 10_000;
 const known = new BoundedMap<string, number>(KNOWN_MAX);
 

@@ -4,8 +4,8 @@ import { SwarmError } from "./errors.ts";
 import { afterAwake } from "./stalls.ts";
 
 /**
- * Makes a child signal of `parent` that aborts after `ms` of awake time (`stalls.ts`) with the reason `late`. Dispose it
- * (`using`) when its work is done.
+ * Makes a child signal of `parent` that aborts after `ms` with the reason `late`. Time in which this thread is blocked
+ * or its machine is paused does not count (`stalls.ts`). Dispose it (`using`) when its work is done.
  */
 export function deadline(
   clock: Pick<Clock, "after" | "stalls">,
@@ -14,7 +14,8 @@ export function deadline(
   late?: unknown,
 ): Linked {
   const link = linked(parent);
-  // Few deadlines pass, and an error's stack costs more than the rest of this function.
+  // The error is created only when the deadline passes. Few do, and its stack costs more than the rest of this
+  // function.
   const cancel = afterAwake(clock, ms, () =>
     link.abort(late ?? new SwarmError("deadline", `no answer within ${ms / 1_000} s`)),
   );

@@ -1,4 +1,7 @@
-/** The kind of cause, which distinguishes errors with the same code. Related errors differ in other details. Sorted. */
+/**
+ * The kind of cause, which distinguishes errors with the same code. "With `name`" below means that the error's details
+ * also have the field `name`. Sorted.
+ */
 export type ErrorReason =
   | "already-member"
   /** With `name`, a short name, and the `id` of the service or task that it also means. */
@@ -102,11 +105,13 @@ export type ErrorReason =
   | "not-supported"
   /** With `path`, a file with bytes that are invalid in its encoding. */
   | "not-text"
-  /** A deployment or rollback may cost data, and only the user can say what is meant. */
+  /** A deployment or rollback may cost data, and has questions that only the user can answer. */
   | "open-questions"
   /** The object belongs to another team, or lacks the label to which the caller is limited. */
   | "other-owner"
-  /** With `name`, a stack that has this project's data under another name. */
+  /**
+   * With `name`, a stack under whose name this Compose project is or was deployed, and which has the project's data.
+   */
   | "other-stack"
   /** The request was sent, and may or may not have taken effect. */
   | "outcome-unknown"
@@ -130,11 +135,14 @@ export type ErrorReason =
   | "retry-pending"
   /** With `name`, a volume or path to which two servers or tasks would write at once. */
   | "second-writer"
-  /** With `name`, the service whose site would lose the protection that it inherits. */
+  /**
+   * With `name`, a service whose site (a path of a domain) would lose the password or IP allowlist that it inherits
+   * from a path above it.
+   */
   | "site-protects"
   /** Another service has the site, or the swarm has no proxy. */
   | "site-unavailable"
-  /** The leader has not moved the configs of a stack into its record yet. */
+  /** An earlier release kept this stack's record in configs, and the leader has not converted them yet. */
   | "stack-unconverted"
   | "subnet-overlaps"
   /** A text cannot be parsed. */
@@ -158,7 +166,7 @@ export type ErrorReason =
   | "unsuitable-node"
   /** A node, a manager or a client is older than the oldest release that a running swarm may contain. */
   | "unsupported-release"
-  /** A rollback would rely on a record that somebody else has written. */
+  /** A rollback would rely on a stack's record of its previous release, which somebody else has written. */
   | "untrusted-record"
   /** Whether a service needs the data cannot be determined, so it is kept. */
   | "use-unknown"

@@ -9,7 +9,10 @@ import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from "no
 const O_CLOEXEC = 0o2_000_000;
 const STANDARD_STREAMS = 3;
 
-/** Descriptors that need not be examined. Whoever holds thousands of sockets lists them while they are open. */
+/**
+ * Descriptors that are known to be sockets, and need not be examined before each spawn. Code that holds thousands of
+ * sockets adds them here while they are open.
+ */
 export const KNOWN_SOCKETS: Set<number> = new Set();
 
 let devNull = -1;
@@ -41,7 +44,8 @@ function devNullFrom(lowest: number): number {
       devNull = next;
     }
   } catch {
-    // No higher descriptor is free. The first was, since the listing has just used one.
+    // No higher descriptor is free. `devNull` is still valid: the first open succeeded, because listing /proc/self/fd
+    // has just released a descriptor.
   }
   for (const fd of low) closeSync(fd);
   return devNull;

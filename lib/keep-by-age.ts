@@ -1,4 +1,4 @@
-/** Which of many dated things stay, by the periods in which they were made. */
+/** Decides which dated things, such as backups, are kept, by the day, week or month in which they were made. */
 import { groupBy } from "./group-by.ts";
 
 export const HOUR_MS = 3_600_000;
@@ -7,7 +7,7 @@ export const DAY_MS: number = 24 * HOUR_MS;
 /** How many things stay: the newest, and the last of this many days, weeks and months that have any. */
 export type Counts = Readonly<Record<"last" | "daily" | "weekly" | "monthly", number>>;
 
-/** Of things that come faster than one an hour, this many of each day are protected all the same. */
+/** A minimum age protects the first thing of each hour, and besides those the first this many of each day. */
 const PROTECTED_A_DAY = 10;
 
 /** Gives the date in `timeZone` at a time, as the time at which that date begins in UTC. */

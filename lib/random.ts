@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 
-/** The source of randomness for all shells: real in production, seeded in simulations and tests. */
+/** The source of randomness for all code with I/O or timers: real in production, seeded in simulations and tests. */
 export interface Random {
   /** A uniform integer in [0, bound). `bound` is a positive safe integer. */
   int(bound: number): number;

@@ -2,7 +2,7 @@ import { sleep, type Clock } from "./clock.ts";
 import { isRetryable } from "./errors.ts";
 import type { Random } from "./random.ts";
 
-/** Exponential back-off with full jitter. */
+/** Exponential back-off with jitter: each wait is a random time in the upper half of its bound. */
 export interface Backoff {
   /** Upper bound of the first wait, milliseconds. */
   readonly firstMs: number;

@@ -46,7 +46,7 @@ export class RotatedFile {
     }
   }
 
-  /** A file that existed before may be readable by others. */
+  /** Creates the current part, and sets its mode even if it exists, because it may then be readable by others. */
   async #create(): Promise<void> {
     const { path } = this.#options;
     const file = await open(path, "a", 0o600);

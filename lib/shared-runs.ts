@@ -47,7 +47,7 @@ export class SharedRuns<T> {
     previous: Run<T> | undefined,
   ): Run<T> {
     const perform = async (): Promise<T> => {
-      // The callers of the previous run get its error.
+      // The previous run's error is ignored here, because its own callers get it.
       await previous?.result.catch(() => {});
       await this.#clock.turn();
       run.hasBegun = true;

@@ -1,4 +1,4 @@
-/** Apart from `clock.ts`, which browsers cannot load. */
+/** `sleep` has its own module, because browsers cannot load `clock.ts`. */
 
 interface Timers {
   /** Returns a function that cancels the timer. */

@@ -22,12 +22,15 @@ function withSourceLine(rest: string, dir: string): string {
     if ("fileName" in found)
       return `${resolve(dir, found.fileName)}:${found.lineNumber}:${found.columnNumber}${rest.slice(place.length)}`;
   } catch {
-    // The error that is being shown matters more.
+    // Keep the frame unmapped: a missing or broken source map must not hide the error that is being shown.
   }
   return `${dir}/${rest}`;
 }
 
-/** The first use takes up to a second. An error's message may quote anything, so only maps beside the program are read. */
+/**
+ * Maps the frames of `stack` to source lines. The first use takes up to a second. An error's message may quote any
+ * path, so only source maps in this program's directory are read.
+ */
 export function withSourceLines(stack: string): string {
   const dir = import.meta.dirname;
   const [first = "", ...frames] = stack.split(`${dir}/`);

@@ -34,7 +34,7 @@ function parse<T>(text: string, file: string, { advice = ADVICE, fits }: StoredJ
     if (typeof content === "object" && content !== null && (fits?.(content) ?? true))
       return content;
   } catch {
-    // The parser's message quotes the content.
+    // The parser's error is dropped, because its message quotes the content.
   }
   throw new SwarmError("failed-precondition", `${file} is damaged: ${finding}. ${advice}`, {
     details: { reason: "damaged-file", file },

@@ -14,10 +14,14 @@ import { failureOfSync, spawn } from "./spawn.ts";
 
 /** How long a process may hang, in seconds, unless `SKEP_WATCHDOG_SEC` says otherwise. */
 const HANG_S = { default: 60, min: 6, max: 86_400 };
-/** The shell judges that time in rounds, and a pause of the machine counts as one at most. */
+/**
+ * The shell divides that time into this many rounds. A pause of the machine, however long, counts as one round at most.
+ */
 const ROUNDS = 6;
 const BEATS_PER_ROUND = 2;
-/** A third of a core fills a round, so that an endless loop is also found on a busy machine. */
+/**
+ * CPU time counts threefold, so that an endless loop is also found on a busy machine, where it gets a third of a core.
+ */
 const CPU_WEIGHT = 3;
 /** Pause before a shell that has ended is started again. */
 const RETRY_MS = 60_000;
@@ -89,7 +93,7 @@ function stopTimer({ pid, env }: Watched, { log }: WatchdogModules): void {
     { hint: "replace it with Environment=SKEP_WATCHDOG_SEC=SECONDS" },
     "the unit has WatchdogSec, which can kill a process that starts slowly",
   );
-  // It blocks, so that the rest of the start does not compete with it.
+  // The call blocks, so that the rest of this process's startup does not compete with it.
   const failure = failureOfSync(
     ["systemd-notify", `--pid=${pid}`, "WATCHDOG_USEC=0"],
     NOTIFY_MAX_MS,

@@ -61,7 +61,8 @@ export class Timeline {
 
   /** The time from one stored time to a later one. */
   between(firstMs: number, secondMs: number): number {
-    // Two times of a clock that was ahead both count as the beginning, but can be compared with each other.
+    // `at` maps all times from a clock that was ahead to the timeline's start. Their own difference is then used
+    // instead.
     return this.at(secondMs) - this.at(firstMs) || secondMs - firstMs;
   }
 
@@ -79,8 +80,9 @@ export class Timeline {
 }
 
 /**
- * `nowMs` as the id that follows the id `beforeMs`. The two always differ, and the new id does not inherit the error of
- * a clock that was ahead.
+ * A timestamp that also serves as an id, such as the start time of an update: `nowMs`, or `beforeMs + 1` if the
+ * previous id is equal or slightly ahead. The two always differ, but the new id does not inherit the error of a clock
+ * that was far ahead.
  */
 export function timeAsId(beforeMs: number, nowMs: number): number {
   return beforeMs >= nowMs && beforeMs < nowMs + STEP_MS_MIN ? beforeMs + 1 : nowMs;

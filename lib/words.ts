@@ -22,7 +22,10 @@ export function splitWords(line: string): readonly string[] {
   return words;
 }
 
-/** Quotes `text` as one word for a shell, if necessary, or if its end would look like that of a clause. For commands that people copy. */
+/**
+ * Quotes `text` as one word for a shell, for commands that people copy. It also quotes a word that ends in `.` or `,`,
+ * which would look like the punctuation of the surrounding sentence.
+ */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) && !/.[.,]$/.test(text)
     ? text
