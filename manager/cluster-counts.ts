@@ -70,7 +70,8 @@ export class ClusterCounts {
     if (change === ChangeKind.REMOVE) this.#restarts.delete(service.id);
     const state = service.updateStatus?.state ?? UpdateStatusState.UNKNOWN;
     const count = this.#updates.get(state);
-    // A release that waits at one of its own steps is proceeding as planned.
+    // An update that waits for the user at one of its planned steps is proceeding as planned, so it does not count as
+    // paused.
     if (count === undefined || state === old?.updateStatus?.state || isWaiting(service)) return;
     this.#updates.set(state, count + 1);
   }

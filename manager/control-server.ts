@@ -60,7 +60,8 @@ const STOP_GRACE_MS = 2_000;
 const CHANNEL_OPTIONS = {
   // Nothing reads these statistics, and each call would add to them.
   "grpc.enable_channelz": 0,
-  // For a peer whose process hangs. A registered node is watched on its stream.
+  // Keepalive detects a peer whose process hangs. It can be slow, because a registered node is watched on its own
+  // stream.
   "grpc.keepalive_time_ms": 120_000,
   "grpc.keepalive_permit_without_calls": 1,
   "grpc.http2.min_ping_interval_without_data_ms": 1_000,

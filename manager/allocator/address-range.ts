@@ -3,7 +3,9 @@ import { capacityOf, isGiven, type AddressSpace } from "../../model/address-spac
 /** Size of the blocks whose used addresses are counted, so that the search skips full blocks. */
 const BLOCK = 256;
 
-/** The holder of an address that is kept for a service. */
+/**
+ * The placeholder holder of an address that is set aside as a fixed address, and so is never assigned automatically.
+ */
 export const KEPT = "kept";
 
 export class AddressRange {
@@ -55,7 +57,10 @@ export class AddressRange {
     if (holder !== KEPT) this.continueAfter(address);
   }
 
-  /** Replaces the addresses that are never assigned. One that is held now is kept as soon as it is released. */
+  /**
+   * Replaces the addresses that are set aside from automatic assignment. One that is in use now is set aside as soon as
+   * it is released.
+   */
   keep(addresses: ReadonlySet<number>): void {
     const before = this.#kept;
     this.#kept = addresses;

@@ -40,7 +40,10 @@ export function holdingOfNode({ id, attachments }: Node): Holding {
   return { owner: `node/${id}`, kind: "node", nodeId: id, addresses: addressesOf(attachments) };
 }
 
-/** A handover's source service keeps its address on the proxy's network until the handover ends, even if it was removed. */
+/**
+ * The virtual addresses of a service. In a handover, its old tasks go on serving a domain until the domain's new
+ * service is ready. It keeps its address on the proxy's network until then, even if it was removed.
+ */
 export function holdingOfService(
   { id, endpoint }: Pick<Service, "id" | "endpoint">,
   view: StoreView,
@@ -190,7 +193,7 @@ export class Allocations {
   }
 
   removeNetwork(id: string): void {
-    // What is only kept must not hold the subnet.
+    // Drop the addresses that are only set aside, or they would keep the removed network's subnet in use.
     for (const owner of [id, ...this.#fixed.keys()]) this.network(id)?.keep(owner, []);
     this.#present.delete(id);
     this.#forgetIdle(id);

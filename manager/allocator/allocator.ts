@@ -146,13 +146,16 @@ class Allocator implements Controller {
     this.#nodes.markAll();
   }
 
-  /** What a failure leaves out of the records is still leased in the store, so no other object can get it. */
+  /**
+   * Records the service's ports and addresses. If that fails, the service is set aside. Whatever is then missing from
+   * the allocator's records is still leased in the store, so no other object can get it.
+   */
   #markService(service: Service): void {
     try {
       this.#noteService(service);
     } catch (error) {
       this.#setAside(service.id, error);
-      // Its tasks have to wait.
+      // Keep the service marked, so that its tasks wait instead of being allocated.
       this.#services.add(service.id);
     }
   }
@@ -208,7 +211,7 @@ class Allocator implements Controller {
 
   #isUnallocated(task: Task, view: StoreView): boolean {
     if (stateOf(task) === TaskState.NEW) return true;
-    // A version without overlays may have made such a task PENDING without addresses.
+    // A version of Skep without overlays may have made the task PENDING without giving it addresses.
     if (stateOf(task) !== TaskState.PENDING || task.networks.length > 0) return false;
     const plan = planTask(task, task.endpoint, this.#planState(view));
     return "reason" in plan || plan.length > 0;

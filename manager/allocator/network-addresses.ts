@@ -63,7 +63,10 @@ export class NetworkAddresses {
     return added.length > 0;
   }
 
-  /** Keeps the fixed addresses of `owner`, and those paired with them, from being assigned. Others are skipped. */
+  /**
+   * Sets aside the fixed addresses of `owner`, so that they are not assigned automatically. An IPv6 address sets aside
+   * the IPv4 address that it is paired with. Addresses outside this network are skipped.
+   */
   keep(owner: string, addresses: readonly string[]): void {
     if (addresses.length === 0) this.#fixed.delete(owner);
     else this.#fixed.set(owner, addresses);

@@ -154,7 +154,8 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
   const virtualIps: VirtualIp[] = [];
   const hasVirtual = spec.mode === EndpointSpecMode.VIP;
   const task = service.spec?.task ?? null;
-  // A handover's source service that gets a site back does so at the address that the proxies still use.
+  // If the service was handing a domain over to another service and gets it back, it reuses its earlier virtual
+  // address, to which the proxies still send requests.
   const kept = state.view.handover.get(service.id)?.virtualIp ?? [];
   const known = (service.endpoint?.virtualIps ?? []).concat(kept);
   for (const { network } of overlaysOf(state.view, task, usesIngress(spec))) {

@@ -221,7 +221,8 @@ export class Autoscaler implements Controller {
       nowMs: clock.monotonic(),
     };
     const wanted = planReplicas(situation, this.#plans.get(id)?.course);
-    // A stored service may share its data without a user's consent to that.
+    // Never scale up to a second database server on the same files. A stored service may share its data among its
+    // replicas without a user having agreed to that.
     const addsServer =
       wanted.replicas > Math.max(replicas, 1) &&
       servesDatabase(service) &&

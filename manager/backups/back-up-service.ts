@@ -159,7 +159,8 @@ export async function backUpService(
       attempt.signal.throwIfAborted();
       const isStuck =
         error instanceof StillStarting && triedAtMs - operation.dueAtMs > STARTING_WAIT_MS;
-      // The default schedule pauses a replica only once, so a failure after the pause is not retried.
+      // The default schedule, which applies when no user has set one, pauses a replica only once. So a failure after
+      // the pause is not retried.
       if (scheduled.isUnasked && set.hasPaused) failures.unshift(new FinalFailure(error));
       else failures.push(isStuck ? failedPrecondition(error.message) : error);
     }
@@ -216,8 +217,9 @@ export async function backUpService(
 }
 
 /**
- * Notes in the services whose volumes only others save when all of them were last saved. If one of those others goes, the
- * service makes the set itself, at the next scheduled time and not at once.
+ * Some services make no backup set of their own, because the sets of other services cover all their volumes. This
+ * records in each when those volumes were last all saved. If a covering service is removed, the service then makes its
+ * own set at the next scheduled time, and not at once.
  */
 async function noteSharedBackups(
   sets: readonly ReplicaVolumes[],

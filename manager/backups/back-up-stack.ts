@@ -25,7 +25,10 @@ export const STACK_BACKUP = "stack-backup";
 const LOOK_AGAIN_MS = 500;
 
 interface StackSets {
-  /** The existing services that are backed up. Together, their backup sets cover the volumes of the stack. */
+  /**
+   * The existing services that are backed up. Together, their backup sets (each is one backup of all volumes of a
+   * replica) cover the volumes of the stack.
+   */
   readonly coveringServices: readonly Service[];
   /** The backup sets to make for removed services. They contain only volumes that no other set covers. */
   readonly ofRemoved: readonly PlannedSet[];

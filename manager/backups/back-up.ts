@@ -40,7 +40,9 @@ import { storageOf } from "../../model/data/task-storage.ts";
 import { LateWriters } from "./late-writers.ts";
 import { writersOf } from "./writers.ts";
 
-/** The node resumes the tasks at this limit, so that they run again within 10 s. */
+/**
+ * The longest pause under the default schedule. The node resumes the tasks then, so that they run again within 10 s.
+ */
 const UNASKED_PAUSE_NS_MAX = 9_500 * NS_PER_MS;
 
 /** The schedule that requests a backup. */

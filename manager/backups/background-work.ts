@@ -1,4 +1,7 @@
-/** Makes the leader's background work on backup sets (repairs and relocations) yield to backups and restores. */
+/**
+ * Makes the leader's background work on backup sets yield to backups and restores. A set is one backup of all volumes
+ * of a replica. The work repairs damaged sets, and moves sets off nodes that may no longer read them.
+ */
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition } from "../../lib/errors.ts";

@@ -24,7 +24,7 @@ export function rankBackupNodes(
   return backupNodes.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
 }
 
-/** Finds, for a file on one node, the sound copies on other nodes that could take its place. */
+/** Finds, for a backup's file on one node, the undamaged copies on other nodes that could take its place. */
 export function substitutesIn({
   backups,
   backupNodes,

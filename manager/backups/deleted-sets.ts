@@ -1,7 +1,7 @@
 /**
- * Updates the status when a service's latest backup set is deleted, by a user or because a node leaves:
- * `BackupStatus.keepers` (the nodes that store the set) and `OffsiteStatus.lacking_service_ids`. Retention never
- * deletes the latest set.
+ * Updates the status when a service's latest backup set (one backup of all volumes of a replica) is deleted, by a user
+ * or because a node leaves: `BackupStatus.keepers` (the nodes that store the set) and
+ * `OffsiteStatus.lacking_service_ids`. Retention never deletes the latest set.
  */
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { setOf } from "../../model/backup-sets.ts";

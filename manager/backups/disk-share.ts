@@ -1,7 +1,8 @@
 /**
  * Limits the disk space that backup sets of the default schedule take on a node (their "share"). They may take no more
- * than they leave free, apart from the node's reserve: at most half of the space that would be free without them. A
- * "tree" is an incremental backup, which shares unchanged files with the previous one by hard links.
+ * than they leave free, apart from the node's reserve: at most half of the space that would be free without them. A set
+ * is one backup of all volumes of a replica, and the default schedule applies when no user has set one. A "tree" is an
+ * incremental backup, which shares unchanged files with the previous one by hard links.
  */
 import { namesText } from "../../lib/counted.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -27,7 +28,7 @@ import { directoryOf, madeAtMs, newestFirst } from "./retention.ts";
 /** Half the interval of the default schedule. A set that is younger than this belongs to the current round of backups. */
 const ROUND_MS = 12 * 3_600_000;
 
-/** The advice has to fit into the error of a backup's status. */
+/** Maximum number of sets that `removalAdvice` names. Its text has to fit into the error field of a backup's status. */
 const ADVISED_SETS_MAX = 3;
 
 /** Estimates the space of `files`. A tree shares the files that it has not added with the next older one. */

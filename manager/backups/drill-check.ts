@@ -1,4 +1,7 @@
-/** Runs the check command of a restore drill in a one-off task, as `swarm run` does. */
+/**
+ * Runs the check command of a restore drill (a test restore of the latest backup) in a one-off task, as `swarm run`
+ * does.
+ */
 import { deadline } from "../../lib/deadline.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { SwarmError } from "../../lib/errors.ts";

@@ -1,4 +1,7 @@
-/** Begins the restore drills that are due, and removes the scratch volumes that earlier ones have left. */
+/**
+ * Begins the restore drills (test restores of the latest backup) that are due, and removes the temporary "scratch"
+ * volumes that earlier drills have left.
+ */
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { nameOf } from "../../model/owner.ts";
 import {

@@ -1,4 +1,4 @@
-/** Decides when a scheduled restore drill reads its backup sets from the off-site repository. Pure. */
+/** Decides when a scheduled restore drill (a test restore) reads its backups from the off-site repository. Pure. */
 import type { Service } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
 import { drillStatusOf } from "./drill-status.ts";

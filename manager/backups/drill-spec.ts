@@ -1,4 +1,4 @@
-/** Builds the spec of the one-off service in which a restore drill runs its check command. Pure. */
+/** Builds the spec of the one-off service in which a restore drill (a test restore) runs its check command. Pure. */
 import { isDeclaredData, isSystemPath } from "../../contract/bind-mount.ts";
 import { nameOf } from "../../model/owner.ts";
 import { taskScope } from "../../model/task-scope.ts";

@@ -1,4 +1,7 @@
-/** Decides when a restore drill is due. It is also the only writer of `Service.drill_status`. */
+/**
+ * Decides when a restore drill (a test restore of the latest backup) is due. It is also the only writer of
+ * `Service.drill_status`.
+ */
 import { isDue } from "../../lib/schedule.ts";
 import { make } from "../../proto/codec.ts";
 import type { DrillStatus, Service } from "../../proto/generated.ts";

@@ -1,6 +1,6 @@
 /**
- * One attempt at a restore drill: the latest backup set of each replica is restored into temporary (scratch) volumes,
- * and the service's check command runs on them.
+ * One attempt at a restore drill: the latest backup set of each replica (one backup of all its volumes) is restored
+ * into temporary (scratch) volumes, and the service's check command runs on them.
  */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";

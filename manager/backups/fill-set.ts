@@ -11,9 +11,9 @@ import { inconsistencyOf } from "./live-copies.ts";
 import { warnOfConversion } from "./old-backups.ts";
 
 /**
- * Chooses matching backups for the volumes, and unpacks each beside its volume. Returns the backup that each volume
- * got. If one is damaged, the choice is repeated without it. Other errors may be transient, so they never lead to an
- * older backup set.
+ * Chooses matching backups for the volumes, and unpacks each into a temporary volume beside the real one. Returns the
+ * backup that each volume got. If one is damaged, the choice is repeated without it. Other errors may be transient, so
+ * they never lead to an older backup set.
  * @param candidates see {@link chooseFiles}, also for `live`
  */
 export async function fillFromSets(

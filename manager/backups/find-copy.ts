@@ -1,4 +1,4 @@
-/** Finds the copy of a volume that a backup or restore refers to. */
+/** Finds the copy of a volume that a backup or restore refers to. A copy is the volume of that name on one node. */
 import { invalid, SwarmError, unavailable } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { hasRegistered } from "../../model/task-state.ts";
@@ -116,8 +116,8 @@ export async function findCopy(
 }
 
 /**
- * Like {@link findCopy}, for a volume that must exist. It also measures the size, which the disk limit of default
- * backups needs.
+ * Like {@link findCopy}, for a volume that must exist. It also measures the size, which is needed for the limit on the
+ * disk space of backups by the default schedule.
  * @param modules with a stall watch, which ends the measuring if it hangs
  */
 export async function existingCopy(

@@ -1,6 +1,6 @@
 /**
  * Lists damaged backups until they are repaired or deleted: in `Service.backup_damage`, or in `Cluster.damaged_backups`
- * if their service was removed. The service ID of that list is empty.
+ * if their service was removed. The functions here refer to the cluster's list by an empty service ID.
  */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { invalid, messageOf, type SwarmError } from "../../lib/errors.ts";

@@ -32,7 +32,7 @@ export function convertedArchive(
 export function warnOfConversion(file: StoredBackup, client: Reporter): void {
   if (!needsConversion(file)) return;
   const { id, hostname, damage, isIncremental } = file;
-  // The checksums of a tree are in its index, not in its metadata.
+  // An incremental backup has the checksums of its files in its own index, so they outlast the loss of its metadata.
   const outcome = isIncremental ? "Its files are verified by their checksums" : "Check the data";
   warn(
     client,

@@ -26,9 +26,15 @@ const MINUTE_MS = 60_000;
 const ATTEMPT_HOURS_MAX = 12;
 /** With the delays below, an operation is given up after about three hours. */
 const ATTEMPTS_MAX = 10;
-/** Each of these attempts pauses a service for the whole limit, and the volume will hardly be read faster next time. */
+/**
+ * The limit for attempts that fail with `pause-too-long`. Each pauses a service for the longest allowed time, and the
+ * volume will hardly be read faster next time.
+ */
 const LONG_PAUSE_ATTEMPTS_MAX = 2;
-/** A recovery replaces data, so it gets few attempts. Hours later, the lost node may have come back and be merely rebooting. */
+/**
+ * A recovery (of a lost node's volumes from backups) replaces data, so it gets few attempts. Hours later, the lost node
+ * may have come back and be merely rebooting.
+ */
 const RECOVERY_ATTEMPTS_MAX = 3;
 /** A recovery also has a time limit, because the swarm may be without a leader between two attempts. */
 export const RECOVERY_MINUTES_MAX = 15;
@@ -254,7 +260,7 @@ export class Operations {
 
   /**
    * Whether an operation of the same kind and subject runs. A scheduled retry beside a user's backup could give two
-   * sets one ID.
+   * backups the same ID.
    */
   #runsAlike(operation: DataOperation): boolean {
     const running = [...this.#running.keys()].flatMap((id) => this.table.get(id) ?? []);
@@ -290,8 +296,8 @@ export class Operations {
       if (life.aborted || isSwarmError(failure?.error, "not-leader")) return;
       if (failure) {
         const { kind, subject } = operation;
-        // Log only the first line of a drill's error. The rest is the check's output, which may contain the application's
-        // data.
+        // Log only the first line of the error of a restore drill (a test restore). The rest is its check command's
+        // output, which may contain the application's data.
         const [first] = messageOf(failure.error).split("\n");
         const reason = kind === "drill" ? first : messageOf(failure.error);
         log.error({ kind, subject, reason }, "an operation on volumes has failed");

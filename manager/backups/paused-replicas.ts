@@ -13,7 +13,9 @@ import { Feed } from "../node-work/node-calls.ts";
 import type { PlacedVolume } from "../volumes/records/copy-draft.ts";
 import { mustStayAvailable, replicaName } from "../volumes/replicas.ts";
 
-/** How long the leader waits for the node to resume the tasks and to remove its clones. */
+/**
+ * How long the leader waits for the node to resume the tasks, and to remove the clones that it made of their volumes.
+ */
 const END_MS_MAX = 300_000;
 
 export interface PauseOptions {
@@ -91,7 +93,7 @@ export class PausedReplicas implements Disposable {
     let answer = await this.#outputs.next();
     const isPrepared =
       answer.value?.kind === "progress" && answer.value.progress.step === "prepared";
-    // Other replicas may have failed during the copy.
+    // Check availability again: other replicas may have failed while the node copied the volumes aside.
     if (isPrepared) mustStayAvailable(this.#modules, tasks, this.#forceFlags);
     if (mayCopy) begin();
     if (isPrepared) {

@@ -1,4 +1,7 @@
-/** Decides which backup sets are protected from deletion because newer ones may contain damaged data. Pure. */
+/**
+ * Decides which backup sets (each is one backup of all volumes of a replica) are protected from deletion because newer
+ * ones may contain damaged data. Pure.
+ */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { setOf, volumeOf } from "../../model/backup-sets.ts";
 import { activeClaims, volumeKey } from "../../model/data/volume-copies.ts";
@@ -92,8 +95,8 @@ export function failingSince(
 
 /**
  * Whether the file may be the last sound backup of its data, and must be kept. That holds for the last set that passed
- * a restore drill, and for sets from before a failure of any replica that writes to the data. During a crash loop, only
- * the first new set is protected too.
+ * a restore drill (a test restore), and for sets from before a failure of any replica that writes to the data. During a
+ * crash loop, only the first new set is protected too.
  */
 export function mayBeLastSound(
   view: StoreView,

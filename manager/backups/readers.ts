@@ -1,6 +1,6 @@
 /**
- * Decides which nodes may store a backup set unencrypted. A `--backup-dir` gives no such right, because any worker can
- * claim to have one.
+ * Decides which nodes may store a backup set (one backup of all volumes of a replica) unencrypted. A `--backup-dir`
+ * gives no such right, because any worker can claim to have one.
  */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { volumeOf } from "../../model/backup-sets.ts";

@@ -1,4 +1,7 @@
-/** Plans which volumes are recovered after a node is lost, and where. Changes nothing. */
+/**
+ * Plans which volumes are recovered from backups after a node is lost, and where. Changes nothing. A "copy" is the
+ * record of a volume on one node.
+ */
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import {
   awaitsComparison,
@@ -171,8 +174,8 @@ export function isGlobal({ tasks }: Pick<Group, "tasks">): boolean {
 }
 
 /**
- * Whether the replica now has its named volumes only on another node. Recovering its image's volume must not pull it
- * away from them.
+ * Whether the replica now has its named volumes only on another node. Recovering a volume that only its image declares
+ * must not pull it away from them.
  */
 function hasGoneOn(view: StoreView, task: Task, copy: VolumeCopy): boolean {
   const replica = replicaOfTask(task);

@@ -1,4 +1,7 @@
-/** Switches replicas over to their recovered volumes. */
+/**
+ * Switches replicas over to volumes that were recovered from backups after a node was lost. A "copy" is the record of a
+ * volume on one node, and a replica "claims" the copies that have its data.
+ */
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { nodeScopeOf, volumeAt } from "../../model/data/volume-mounts.ts";
@@ -127,8 +130,8 @@ export class Switch implements Disposable {
   }
 
   /**
-   * Stops the replicas with a hold. Those that wait for the lost node get one too, so that none starts empty just
-   * before the switch.
+   * Stops the replicas with a hold: a stored marker that keeps a replica stopped. Those that wait for the lost node get
+   * one too, so that none starts empty just before the switch.
    */
   async stop(lostId: string): Promise<void> {
     const { store, nodes } = this.#modules;
@@ -163,8 +166,9 @@ export class Switch implements Disposable {
   }
 
   /**
-   * Marks the target volumes as superseded until {@link Switch.handOver}. If the recovery is interrupted between two
-   * volumes, no replica then starts on a partly restored set. Returns whose data each target had.
+   * Marks the target volumes as superseded until {@link Switch.handOver}; no task starts on a superseded volume. If the
+   * recovery is interrupted between two volumes, no replica then starts on a partly restored set. Returns whose data
+   * each target had.
    */
   supersedeTargets(all: readonly Refilled[]): Promise<readonly Ownership[]> {
     return this.#modules.store.update(
@@ -178,8 +182,8 @@ export class Switch implements Disposable {
 
   /**
    * Assigns the recovered volumes to the replicas and releases their holds, in one transaction. The lost copies are
-   * marked as left behind, so that their newer data is not deleted if the node returns. A global service's need no
-   * mark, since their node was removed.
+   * marked as left behind, so that their newer data is not deleted if the node returns. The copies of a global service
+   * need no mark, since their node was removed.
    * @param missed the lost copies without a backup, which the user has agreed to start without
    */
   async handOver(all: readonly Refilled[], missed: readonly VolumeCopy[]): Promise<void> {

@@ -44,7 +44,7 @@ import { successorFor } from "./recover-successor.ts";
 import { roleOf } from "../../model/data/copy-state.ts";
 import { isLost } from "../../model/task-state.ts";
 
-/** Maximum number of nodes tried for one group, if their disks are too small. */
+/** Maximum number of nodes tried for one group of volumes that must stay together, if their disks are too small. */
 const TARGETS_MAX = 3;
 
 /**
@@ -109,8 +109,9 @@ class Recovery {
   }
 
   /**
-   * Whether the copy is an image's volume that its replica abandoned for another node, which is lost too and has newer
-   * backups. Then only those are recovered, in whichever order the user names the nodes. Warns the user if so.
+   * Whether the copy is a volume that only an image declares, and its replica has since moved to another node, which is
+   * lost too and has newer backups. Then only the newer backups are recovered, in whichever order the user names the
+   * nodes. Warns the user if so.
    */
   #isOvertaken(copy: VolumeCopy): boolean {
     if (!isImageVolume(copy.name) || isNodeOwn(copy) || roleOf(copy) === "in-use") return false;
@@ -254,8 +255,9 @@ class Recovery {
           "aborted",
           `node ${hostnameOf(target)} no longer suits. Try again, or ${obstacle}`,
         );
-      // 3. The order matters: stop the replicas, mark the target volumes as superseded, exchange the data, and only then
-      // assign the volumes. If the leader is lost in between, no replica starts on a partly restored set.
+      // 3. The order matters: stop the replicas, mark the target volumes as superseded (so that no task starts on
+      // them), exchange the data, and only then assign the volumes. If the leader is lost in between, no replica starts
+      // on a partly restored set.
       await change.stop(this.#request.nodeId);
       const ownerships = await change.supersedeTargets(all);
       for (const [at, { copy, to }] of all.entries()) {
@@ -263,7 +265,8 @@ class Recovery {
         const commit = { overwrite: true, labels, ownership: ownerships[at] };
         await commitIncoming(to, commit, modules, client);
       }
-      // Done before the replicas are released, so that the volumes are unlocked soon afterwards.
+      // Remove the temporary volumes before the replicas are released, so that the volumes' leases end soon after the
+      // release.
       for (const { to } of leased.splice(0)) await discardIncoming(modules, to);
       await change.handOver(all, missed);
     } finally {

@@ -1,6 +1,6 @@
 /**
- * Updates `BackupStatus.keepers`, the nodes that store a replica's latest backup set, when a removed machine rejoins as
- * a new node with its sets.
+ * Updates `BackupStatus.keepers`, the nodes that store a replica's latest backup set (one backup of all its volumes),
+ * when a removed machine rejoins as a new node with its sets.
  */
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { NodeState, type BackupKeepers, type StoredBackup } from "../../proto/generated.ts";

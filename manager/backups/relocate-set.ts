@@ -1,4 +1,7 @@
-/** Relocates one backup set from a node that may no longer read it (an "exposed" set): it moves the set or encrypts it. */
+/**
+ * Relocates one backup set (a backup of all volumes of a replica) from a node that may no longer read it (an "exposed"
+ * set): it moves the set or encrypts it.
+ */
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";

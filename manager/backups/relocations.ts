@@ -1,6 +1,7 @@
 /**
- * The leader's loop that relocates backup sets from nodes that may no longer read them, including the sets of removed
- * services.
+ * The leader's loop that relocates backup sets (each is one backup of all volumes of a replica) from nodes that may no
+ * longer read them, including the sets of removed services. A worker may read a set if it has the set's volumes, or may
+ * run every service that uses them.
  */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { RELOCATION_LOOP } from "../../contract/api/finding-codes.ts";

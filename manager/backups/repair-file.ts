@@ -46,7 +46,10 @@ function mayReceive(repair: Repair, view: StoreView): boolean {
   return !isPlain(file) || readersOf(view, file, service).includes(view.node.resolve(file.nodeId));
 }
 
-/** Only its index entry records that an archive is encrypted. Without one, it must be if its node may not read it. */
+/**
+ * Restores the knowledge that the damaged archive was encrypted, which only its index entry records. If that entry is
+ * lost, the archive must have been encrypted if its node may not read it.
+ */
 function withLostEncryption(repair: Repair, view: StoreView): Repair {
   const { damaged } = repair;
   if (damaged.isIncremental || damaged.sourceNodeId !== "" || mayReceive(repair, view))
@@ -138,8 +141,8 @@ async function replaceByArchive(
     repair.commit();
     await nodes.call(end(Step.FINISH_DRAFT), client.signal);
   } catch (error) {
-    // Leave the draft after an abort: the backup that caused it removes the draft, and may have begun its own under that
-    // name.
+    // Leave the unfinished file (the draft) after an abort. The backup that caused the abort removes it, and may have
+    // begun its own draft under that name.
     if (!client.signal.aborted) await discardDraft(end(Step.DISCARD_DRAFTS), modules, client);
     throw error;
   }

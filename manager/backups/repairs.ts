@@ -28,8 +28,8 @@ import { ownNamesOf } from "./retention-state.ts";
 const RETRY_MS = { min: 60_000, max: 6 * 3_600_000 };
 
 /**
- * When all sets are listed, which records damaged metadata. A new backup lists only the sets of its own service. The
- * first listing comes early, because leaders may change more often than daily.
+ * When all stored backups are listed, which records those with damaged metadata. A new backup lists only those of its
+ * own service. The first listing comes early, because leaders may change more often than daily.
  */
 const LISTING_MS = { first: HOUR_MS, period: DAY_MS };
 

@@ -58,8 +58,8 @@ export type OperationWork = SwarmWork & {
 };
 
 /**
- * Restores the latest backup set of each replica whose volumes are missing on a node that is up. It continues after a
- * failure.
+ * Restores the latest backup set (one backup of all volumes) of each replica whose volumes are missing on a node that
+ * is up. It continues after a failure.
  */
 async function refill(
   { node, to, partial, passphrase }: RecoverWork,

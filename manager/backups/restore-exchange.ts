@@ -1,6 +1,7 @@
 /**
- * Carries out the plan of a restore or an undo. All data is unpacked and verified while the replicas still run. Then they
- * stop, the volumes are exchanged, and they start again. The data that is replaced is kept.
+ * Carries out the plan of a restore or an undo. All data is unpacked and verified while the replicas still run. Then
+ * they stop, the volumes are exchanged, and they start again. The data that is replaced is kept. A "hold" is a stored
+ * marker that keeps a replica stopped. A "lease" keeps other operations off a volume or replica.
  */
 import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { parseBackupId } from "../../contract/backup-id.ts";
@@ -79,7 +80,7 @@ function idleOn(
       const isStopped = service.holds.some(
         (hold) => hold.slot === claim.slot && hold.nodeId !== "",
       );
-      // The hold of a global service always names its node.
+      // A global service's replica (slot 0) always gets the node's ID, because its hold must name the node.
       const isWaiting = claim.slot === 0 || isStopped || tasksInSlot(view, replica).some(isWanted);
       idle.set(replicaKey(claim), { ...replica, nodeId: isWaiting ? nodeId : "" });
     }
@@ -427,7 +428,8 @@ export class Exchange {
       (tx) => {
         const lost = { ...placed, nodeId: entry.lostNodeId };
         const copy = tx.view.volumeCopy.get(copyId(lost.nodeId, lost.volume));
-        // The lost copy may have writes that the backup lacks, so it is left behind and not superseded.
+        // The copy on the lost node may have writes that the backup lacks. So it is marked as left behind, which
+        // protects its data, and not as superseded.
         if (copy && isCurrent(copy))
           handOver(tx, lost, placed, clock.now(), { isLeftBehind: true });
       },

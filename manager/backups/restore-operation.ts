@@ -37,7 +37,9 @@ import {
   stacksByService,
 } from "./stack-services.ts";
 
-/** A request with its times fixed, so that a further attempt restores the same sets, whatever has been saved since. */
+/**
+ * A request with its times fixed, so that a further attempt restores the same backups, whatever has been saved since.
+ */
 interface Request extends Scope {
   readonly which: RestoreOperation;
   readonly set: string;
@@ -197,7 +199,10 @@ export function performRestore(
   return operations.perform(fields, client, { passphrase: work.passphrase, handler });
 }
 
-/** Whether the volume's replica may have run since the exchange began, as after a recovery of its node. */
+/**
+ * Whether the volume's replica may have run since the exchange of its data began, as after a recovery of its node.
+ * Until then it has a pinned hold: a stored marker that keeps it stopped, even across a change of leader.
+ */
 function isReleased(entry: RestoredVolume, { store }: DataModules): boolean {
   const service = store.view.service.get(entry.serviceId);
   if (!service || !canBeHeld(store, replicaOf(service, entry.slot))) return false;

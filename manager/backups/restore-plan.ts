@@ -93,7 +93,7 @@ export function restoresIn(view: StoreView): readonly DataOperation[] {
     .toSorted((a, b) => b.dueAtMs - a.dueAtMs || versionOf(b) - versionOf(a));
 }
 
-/** Whether the exchange of the volume has begun, and has not ended. */
+/** Whether the replacement of the volume's data has begun, and has not ended. */
 export function isUnfinished({ before, isDone }: RestoredVolume): boolean {
   return before !== null && !isDone;
 }

@@ -1,4 +1,7 @@
-/** Chooses the backup set that each replica of a service is restored from. Changes nothing. */
+/**
+ * Chooses the backup set (one backup of all volumes of a replica) that each replica of a service is restored from.
+ * Changes nothing.
+ */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";

@@ -44,7 +44,10 @@ import { filesFor, mustNotBeLost } from "./restore-service.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { isRemoved, serviceOrRemoved, stacksByService, unsavedDataOf } from "./stack-services.ts";
 
-/** Backup sets that are further apart than this were not made by one backup of the stack, and get a warning. */
+/**
+ * Backup sets (each is one backup of all volumes of a replica) that are further apart than this were not made by one
+ * backup of the stack, and get a warning.
+ */
 const TOGETHER_MS = 15 * 60_000;
 
 const isOfReplica = ({ id }: StoredBackup, service: Service, place: string): boolean => {

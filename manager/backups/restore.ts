@@ -40,7 +40,10 @@ const USE_STOP = "add --stop to stop it while the data is replaced";
 
 type StepFields = Omit<Fields<VolumeWork>, "step" | "volume">;
 
-/** Unpacks a backup beside the volume, which is not changed. Throws unless the backup is intact. */
+/**
+ * Unpacks a backup into the temporary volume `NAME.skep-incoming`, and leaves the volume NAME unchanged. Throws unless
+ * the backup is intact.
+ */
 export async function fillIncoming(
   { nodeId, volume }: PlacedVolume,
   backup: StepFields & { readonly content: (signal: AbortSignal) => AsyncIterable<Uint8Array> },
@@ -140,8 +143,8 @@ function teamAfter(view: StoreView, placed: PlacedVolume): string {
 }
 
 /**
- * Records the restore. The copy gets `known`, the data ID (lineage) of its backup, or a new ID if that is empty or
- * another current copy has it.
+ * Records the restore. The volume gets `known`, its backup's data ID, which identifies data across moves and restores.
+ * It gets a new ID if `known` is empty, or a current copy of the volume on another node has it.
  */
 export async function noteRestore(
   placed: PlacedVolume & { readonly teamId: string },
@@ -215,7 +218,7 @@ export async function restoreVolume(
   else mustBeUnused(modules, placed, USE_STOP);
   using stopped = new StoppedReplicas(modules, client);
   {
-    // Ending the lease unlocks the copy, so that must happen before the replicas start.
+    // The volume is locked against tasks until this lease ends, so the block must end before the replicas start.
     using _ = leaseVolume(modules, placed);
     try {
       const backup = {

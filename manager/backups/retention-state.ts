@@ -1,4 +1,7 @@
-/** Computes the current retention state of the backups on the nodes or off-site, without a new backup set. Pure. */
+/**
+ * Computes which backups on the nodes or off-site are retained now, and why, without a new backup having been made. A
+ * "set" is one backup of all volumes of a replica. Pure.
+ */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -57,7 +60,7 @@ export function* retentionsIn(
     const latest = new Set(complete.filter(({ id }) => noted.includes(id)).map(setOf));
     const itsOwn = complete
       .filter((file) => madeAtMs(file) > sinceMs || latest.has(setOf(file)))
-      // A file whose metadata is damaged has no known lineage, so no other file can be compared with it.
+      // A file whose metadata is damaged has no data ID or source node, so no other file can be compared with it.
       .filter(({ damage, sourceNodeId }) => damage === "" || sourceNodeId !== "");
     const byVolume = groupBy(newestFirst(itsOwn, latestMs), directoryOf);
     const made = [...byVolume.values()].map(([newest]) => newest);

@@ -71,7 +71,7 @@ export interface Retention extends Policy {
   readonly isKept?: (file: StoredBackup) => boolean;
   /** Dates beyond this are wrong; see {@link latestPlausibleMs}. @default `nowMs` */
   readonly latestMs?: number;
-  /** Sets from after this step may be newer than their dates. @default none */
+  /** A step back of the leader's clock. Sets that were made after it may be newer than their dates. @default none */
   readonly setBack?: ClockStep | null | undefined;
 }
 
@@ -142,8 +142,8 @@ function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
 }
 
 /**
- * Like {@link retainedSets}, whose first set stays first. After a step back, nobody knows whether the clock was right before
- * or after it, so a set stays if it does in either case.
+ * Like {@link retainedSets}; the first of `sets` is the new one, and stays first. After the clock has stepped back,
+ * nobody knows whether it was right before or after the step, so a set is retained if it would be in either case.
  */
 function retainedByEitherClock(
   sets: readonly Dated[],

@@ -1,6 +1,6 @@
 /**
- * The temporary volumes into which a restore drill restores a backup set. They are recognized by name, so any leader
- * can remove leftovers.
+ * The temporary volumes into which a restore drill (a test restore) restores a backup set: one backup of all volumes of
+ * a replica. They are recognized by name, so any leader can remove leftovers.
  */
 import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";

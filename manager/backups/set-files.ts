@@ -1,6 +1,6 @@
 /**
- * Lists the files in a service's backup set, and downloads or restores one file or directory of it. The replicas keep
- * running.
+ * Lists the files in a service's backup set (one backup of all volumes of a replica), and downloads or restores one
+ * file or directory of it. The replicas keep running.
  */
 import { joined } from "../../contract/volume-archive/archive.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";

@@ -1,4 +1,7 @@
-/** Writes one backup set to one backup node: as trees (incremental copies of the directories), or else as tar archives. */
+/**
+ * Writes one backup set (a backup of each volume of a replica) to one node that stores backups: as trees (incremental
+ * copies of the directories), or else as tar archives. A "draft" is a backup that is not finished yet.
+ */
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
 import { keepsArchiveDrafts, keepsSealedSets } from "../../model/capability.ts";
@@ -25,7 +28,7 @@ const REASON_CHARS_MAX = 300;
 export interface ReadOptions {
   /** Encrypts the set, which then consists of archives. */
   readonly passphrase: string | undefined;
-  /** Whether the tasks that write will be paused or stopped, so that the last pass must be short. */
+  /** Whether the tasks that write will be paused or stopped, so that the last rsync pass over a tree must be short. */
   readonly isBrief: boolean;
 }
 

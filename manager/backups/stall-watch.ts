@@ -16,7 +16,10 @@ interface Session {
   readonly stall: (reason: SwarmError) => void;
 }
 
-/** Commands, and listings of volumes without their sizes, have their own time limits. */
+/**
+ * Whether a request is watched for stalls. Commands, and listings of volumes without their sizes, are not: they have
+ * their own time limits.
+ */
 function isWatched(ask: AccessRequest): boolean {
   if (ask.kind !== "nodeWork") return ask.kind === "direct";
   return ask.nodeWork.kind !== "listVolumes" || ask.nodeWork.listVolumes.withSizes;

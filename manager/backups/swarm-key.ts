@@ -1,4 +1,7 @@
-/** The only writer of `Cluster.backup_key`, which encrypts backup sets for nodes that must not read them. */
+/**
+ * The only writer of `Cluster.backup_key`, which encrypts backup sets (the backups of a replica's volumes) for nodes
+ * that must not read them.
+ */
 import { createHmac } from "node:crypto";
 import { unsealed } from "../../contract/sealed-stream.ts";
 import { failedPrecondition, invalid, isSwarmError } from "../../lib/errors.ts";

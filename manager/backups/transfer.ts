@@ -31,8 +31,8 @@ import { OFFSITE } from "./offsite/copies.ts";
 import { convertedArchive, needsConversion } from "./old-backups.ts";
 
 /**
- * How long to wait for a node to delete a draft; it goes on after the timeout. The wait is short after an abort, since
- * this manager may be shutting down.
+ * How long to wait for a node to delete a draft (an unfinished backup); the node goes on after the timeout. The wait is
+ * short after an abort, since this manager may be shutting down.
  */
 const DISCARD_MS_MAX = { usual: 60_000, aborted: 2_000 };
 

@@ -1,4 +1,4 @@
-/** The setting that makes every manager serve the API over TLS. */
+/** The access port: a setting that makes every manager serve the API over TLS on that port. */
 import { createHash } from "node:crypto";
 import { normalizePem, parseBundle } from "../../ca/root.ts";
 import { checkServerCertificate, covers } from "../../ca/server-certificate.ts";

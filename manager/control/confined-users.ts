@@ -1,6 +1,7 @@
 /**
- * Tracks the Unix accounts (`process.user`) that callers below admin have chosen for a service. Nodes confine such
- * processes (model/confinement.ts).
+ * Tracks the Unix accounts (`process.user`) that callers below admin have chosen for a service. Nodes confine such a
+ * process: they run it only under an account that an admin has granted, and let it gain no privileges
+ * (model/confinement.ts).
  */
 import { runsTheSame } from "../../model/confinement.ts";
 import type { Caller } from "../../proto/call.ts";

@@ -67,16 +67,20 @@ export interface ControlModules extends Pick<BaseModules, "clock" | "random"> {
     report(request: ReportUsageRequest, team?: string): ReportUsageResponse;
     copy(request: CopyUsageRequest): CopyUsageResponse;
   };
-  /** Reaches the certificate authority of the sites. @default it is not asked */
+  /** Connects to the ACME server that issues the certificates of the proxy's domains. @default it is not asked */
   readonly openAuthority?: OpenAuthority;
   /** The leader's `Dispatcher.evict`; undefined on other managers. @default this manager is not leader */
   readonly evict?: (
     nodeIds: readonly string[],
     call: Call,
   ) => Promise<readonly string[]> | undefined;
-  /** The leader's `DataWork.releaseBackups`; undefined on other managers. @default this manager is not leader */
+  /**
+   * Deletes from a leaving node the backups that other nodes have too (`DataWork.releaseBackups`). Returns undefined on
+   * other managers.
+   * @default this manager is not leader
+   */
   readonly releaseBackups?: (nodeId: string, signal: AbortSignal) => Promise<void> | undefined;
-  /** The recorded volumes of a node, as a listing has them. */
+  /** The volumes of a node according to the store's records, in the form in which a volume listing returns them. */
   readonly recordsOn: (nodeId: string) => readonly NodeVolume[];
 }
 

@@ -113,7 +113,8 @@ function checkMount(
   for (const volume of namesOf(view, service, mount.source, most)) {
     const copies = [...view.volumeCopy.by("volume", volumeKey(volume))].filter(hasKnownOwner);
     const refusals = copies.map((copy) => mountRefusal(task, mount, copy));
-    // One permitted copy is enough: the scheduler keeps the tasks away from the other copies.
+    // A volume may have a copy on several nodes. One that the service may mount is enough: the scheduler keeps its
+    // tasks away from the others.
     if (refusals.includes("")) continue;
     if (refusals[0]) throw denied(refusals[0]);
     // The volume has no recorded copy yet. Refuse it if only services of other teams mount it.
@@ -124,8 +125,8 @@ function checkMount(
 }
 
 /**
- * Refuses a service that would inherit the image volumes of a former service with its name, if they belong to another
- * team. Its node would refuse to mount them.
+ * Refuses a service that would inherit the volumes that the image (`VOLUME`) of a former service with its name
+ * declared, if they belong to another team. Its node would refuse to mount them.
  */
 function checkImageVolumes(view: StoreView, service: Service): void {
   const { team = "", teamId = "" } = service.volumeAccess ?? {};
@@ -203,8 +204,9 @@ function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
 }
 
 /**
- * Assigns the volumes of the stored `services` to `team`, together with their outdated copies and the former team's data
- * that was set aside from them. Skips volumes that a service outside the team also uses.
+ * Assigns the volumes of the stored `services` to `team`, together with their outdated copies and the former team's
+ * data that restores have replaced in them (`NAME.skep-replaced-TIME`). Skips volumes that a service outside the team
+ * also uses.
  */
 export function giveVolumes(tx: Transaction, services: readonly Service[], team: string): void {
   const { view } = tx;
@@ -229,7 +231,7 @@ export function giveVolumes(tx: Transaction, services: readonly Service[], team:
   );
   const keyOf = (copy: VolumeCopy): string =>
     `${copy.teamId} ${volumeKey({ ...copy, name: originalName(copy.name) })}`;
-  // Data without a team may be anybody's.
+  // Replaced data is matched only for volumes that have a team. Without one, it may be anybody's.
   const keys = new Set(given.filter((copy) => view.team.get(copy.teamId)).map(keyOf));
   const setAside = [...view.volumeCopy.all()].filter(
     (copy) => isReplacedName(copy.name) && keys.has(keyOf(copy)),
@@ -241,7 +243,8 @@ export function giveVolumes(tx: Transaction, services: readonly Service[], team:
   );
   const moved = new Set([...given, ...older, ...own]);
   for (const copy of moved) tx.update("volumeCopy", { ...copy, teamId });
-  // Data whose users are not known may be the services' or unrelated, so neither team may have it.
+  // If it is not known which services used the replaced data, it may be theirs or unrelated. So neither the former team
+  // nor the new one may have it.
   for (const copy of setAside)
     if (!copy.formerUsers && !moved.has(copy))
       tx.update("volumeCopy", { ...copy, teamId: NO_TEAM });

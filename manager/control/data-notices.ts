@@ -80,7 +80,9 @@ function separateCopiesNotice(view: StoreView, { service, stored }: Written): re
   ];
 }
 
-/** Whether the spec asks for `start-first`, which the stop rule does not grant to a database's server. */
+/**
+ * Whether the spec asks for `start-first` although the service is a database server, whose old task always stops first.
+ */
 function stopsDatabaseFirst(service: Written["stored"]): boolean {
   const spec = service?.spec;
   const orders = [spec?.update?.order, spec?.rollback?.order];

@@ -159,8 +159,8 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
       });
   // Runs the access checks only. The transaction is never committed.
   withDataAccess(new Transaction(store.view), planned, call.caller, { stored });
-  // Check sites only for updates. A plan for a new service may merely ask where a volume belongs, with the mounts of a
-  // running service.
+  // Check the sites (domains that the proxy serves) only for updates. A plan for a new service may merely ask where a
+  // volume belongs, with the mounts of a running service.
   const refusal = stored && refusalOfServices(store.view, new Map([[id, planned]]), {});
   if (refusal) throw refusal;
   const quota = planQuota(store.view, planned.spec, stored?.spec ?? null).map(quotaMessage);

@@ -260,7 +260,7 @@ async function forecastOf(
       lost: forecast?.waiting ?? 0,
       preempted: gone.filter(({ nodeId }) => !down.has(nodeId)).length,
       explanation: explanationOf(forecast, replicas, isEvictionNeeded),
-      // In a reboot, tasks with data on these nodes wait for them instead of moving.
+      // A node that is down may be rebooting. Tasks with data on it wait for it, so none counts as moved.
       belowMinimum: belowMinimum(view, service, down, waitsForBoot ? 0 : moved),
     });
   };

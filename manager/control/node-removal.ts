@@ -20,7 +20,9 @@ import { isDrained, stateOf } from "../../model/task-state.ts";
 
 /** Bytes of tasks updated in one transaction; well below the store's limit. */
 const ORPHANS_BYTES_MAX = 2 << 20;
-/** Well below the time that clients wait for the removal. */
+/**
+ * How long a removal waits for the node to give up its backups. Well below the time that clients wait for the removal.
+ */
 const RELEASE_WAIT_MS = 10_000;
 
 /** The node's tasks that have not ended, as many as fit in one transaction. */
@@ -62,9 +64,9 @@ function checkRemovable(
 }
 
 /**
- * Moves the backup sets off a drained node that is still running, as in `swarm node retire`: once removed, the node can
- * no longer make requests. Any other removal may be urgent, and does not wait. If this fails, `swarm leave` on the node
- * lists the sets that it still has.
+ * Deletes the backups that other nodes have too from a drained node that is still running, as in `swarm node retire`:
+ * once removed, the node can no longer make requests. Any other removal may be urgent, and does not wait. If this
+ * fails, `swarm leave` on the node lists the backups that it still has.
  */
 async function releaseBackupsOf(node: Node, modules: ControlModules, call: Call): Promise<void> {
   if (node.status?.state !== NodeState.READY || !isDrained(node)) return;

@@ -29,7 +29,7 @@ function usesOf(view: StoreView, members: Members): ReadonlyMap<string, string> 
   return uses.set(keyOf(UDP, vxlanPort), "overlay networks use it");
 }
 
-/** What the swarm uses a TCP port for, other than as its access port. */
+/** What the swarm uses a TCP port for, other than as the access port, on which the managers serve the API over TLS. */
 export function swarmUseOf(view: StoreView, members: Members, port: number): string | undefined {
   return usesOf(view, members).get(keyOf(PortProtocol.TCP, port));
 }

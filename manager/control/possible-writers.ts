@@ -22,7 +22,10 @@ import type { StoreView } from "../store/tables.ts";
 
 const mayRun = (task: Task): boolean => !hasEnded(task) && mayHaveStarted(task);
 
-/** The stop-rule context of the service whose next task must not start while `task` may run; undefined if there is none. */
+/**
+ * The context for deciding when tasks may stop and start (model/stop-rule.ts), for the service whose next task must not
+ * start while `task` may run; undefined if there is no such service.
+ */
 function waitingContext(view: StoreView, node: Node, task: Task): RuleContext | undefined {
   if (!mayRun(task)) return undefined;
   const own = view.service.get(task.serviceId);

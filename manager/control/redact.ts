@@ -49,7 +49,10 @@ export function redactProxy(proxy: Proxy): Proxy {
   return { ...proxy, spec, accountKey: "", formerAccounts: [], caKey: "" };
 }
 
-/** A spec without registry credentials, and without what was added for its sites. */
+/**
+ * A spec without registry credentials, and without the proxy's network and the readiness probe that the swarm adds to a
+ * service with `skep.https`.
+ */
 export function redactServiceSpec(spec: ServiceSpec | null): ServiceSpec | null {
   const task = withRegistryAuth(withoutSiteParts(spec?.task ?? null), "");
   return !spec || task === spec.task ? spec : { ...spec, task };

@@ -1,6 +1,6 @@
 /**
- * Explains the decisions of the stop rule (model/stop-rule.ts) to users, in `swarm task why` and in the plans of
- * updates.
+ * Explains to users the decisions of the stop rule (model/stop-rule.ts), which says when a running task may stop and
+ * its successor may start. Used in `swarm task why` and in the plans of updates.
  */
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
 import { isStoppingFirst } from "../../model/replacement-phase.ts";

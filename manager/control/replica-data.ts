@@ -53,7 +53,10 @@ function isNeeded(view: StoreView, copy: VolumeCopy): boolean {
   return !isDisposableCopy(copy, volumeLookupOf(view));
 }
 
-/** The replicas that have run on the node, or have claimed a volume there. The tasks of global services are not replicas. */
+/**
+ * The replicas that have run on the node, or are recorded as users of a volume there. The tasks of global services are
+ * not replicas.
+ */
 export function replicasOn(view: StoreView, nodeId: string): readonly StoredReplica[] {
   const lookup = volumeLookupOf(view);
   const ofTasks = [...view.task.by("node", nodeId)].map(({ serviceId, slot }) => ({
@@ -150,7 +153,8 @@ export function wouldWait(
   const tasks = tasksInSlot(view, { serviceId: service.id, slot, nodeId: "" });
   const bound = bindTask(ctx, tasks, { slot, mayLeave: false, isRestart: false });
   if (bound.volumeWait !== VolumeWait.NONE) return true;
-  // The scheduler ignores the binding to a node that was removed, unless the policy is `wait`.
+  // `volumeNodeId` binds the task to the node with its data. The scheduler ignores that for a removed node, unless the
+  // volume policy is `wait`.
   return bound.volumeNodeId === nodeId && (host !== undefined || mustWait(ctx));
 }
 

@@ -69,7 +69,11 @@ interface Cause {
   readonly state: string;
   readonly next: string;
   readonly alternatives: readonly string[];
-  /** Whether another database server has the data. The label for disposable data would start a second, empty database. @default false */
+  /**
+   * Whether another database server is using the data. The label that lets a service start without its data is then not
+   * suggested, because it would start a second, empty database.
+   * @default false
+   */
   readonly isDataInUse?: boolean;
 }
 
@@ -100,8 +104,8 @@ function pinnedRecovery({ view, service, hostname, volumes }: Awaiting): string 
 }
 
 /**
- * Whether a service that uses the replica's volumes has a recorded backup. Backup sets that were uploaded, or predate
- * the service, are not recorded there.
+ * Whether a service that uses the replica's volumes has a recorded backup. Backups that were uploaded, or predate the
+ * service, are not recorded in its status.
  */
 function hasKnownBackup(awaiting: Awaiting): boolean {
   const { view, service } = awaiting;

@@ -122,7 +122,10 @@ export function countTasks(
   });
 }
 
-/** A node on which two replicas in Compose mode run with the same data; empty if there is none. */
+/**
+ * A node on which two replicas run with the same data; empty if there is none. Only for services in Compose mode, which
+ * were deployed with `swarm up`.
+ */
 function sharedNodeOf({ id }: Service, view: StoreView): string {
   const slots = new Map<string, number>();
   for (const task of view.task.by("running", id)) {

@@ -182,8 +182,8 @@ export function startedService(service: Service, nowMs: number): Service {
 
 /**
  * Whether an update continues although the service gets the new spec `wanted`. A change of labels or replicas does not
- * end it: it is still monitored, and rolled back if it fails. A paused release stays paused. If its steps, gates or
- * deadline change, it restarts and keeps the tasks already replaced.
+ * end it: it is still monitored, and rolled back if it fails. A paused release (an update in steps, with gates that
+ * check it) stays paused. If its steps, gates or deadline change, it restarts and keeps the tasks already replaced.
  */
 function staysUnderWay({ spec, updateStatus }: Service, wanted: ServiceSpec): boolean {
   if (!spec || !updateStatus || !asksTheSame(spec, wanted)) return false;

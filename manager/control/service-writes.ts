@@ -56,7 +56,7 @@ interface Writer {
   readonly view: StoreView;
   /** @default the checks search all services of `view` */
   readonly references?: References;
-  /** Those of `view`. @default they are added up */
+  /** The quota usage of the teams in `view`. @default it is computed from the services */
   readonly usages?: Usages;
 }
 
@@ -138,7 +138,8 @@ export function updateDraft(
   const isRollback =
     Boolean(request.rollbackTo || request.rollbackWithoutRunTo) ||
     request.rollback === UpdateServiceRequestRollback.PREVIOUS;
-  // This request cancels any unfinished intent to stop, start or remove the service.
+  // This request cancels the service's `intent`: a stored request to stop, start, restart or remove it that is
+  // unfinished.
   const service = { ...planned(stored, request, view, nowMs), intent: null };
   // Forget the spec that is rolled back if it never worked, or belongs to a stack release that is undone. As after an
   // abort, a second rollback must not return to it.

@@ -176,8 +176,9 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action, seen }, c
 };
 
 /**
- * Refuses to remove a service whose restore failed halfway. Only the service's pinned hold keeps replicas off the
- * half-restored volumes, and a new service of that name would have no such hold.
+ * Refuses to remove a service whose restore failed halfway. Only the service's pinned hold (a stored marker that keeps
+ * a replica stopped) keeps replicas off the half-restored volumes, and a new service of that name would have no such
+ * hold.
  */
 function mustNotBeHalfRestored(view: StoreView, service: Service): void {
   const name = nameOf(service);
@@ -243,7 +244,8 @@ export function serviceApi(modules: ControlModules) {
       underQuota.run(() => deployStack(modules, request, call), call.signal),
     updateStack: (request, call) =>
       underQuota.run(() => updateStack(modules, request, call), call.signal),
-    // An intent's id is the version of the state, so no two intents may be recorded on the same version.
+    // An intent is a stored request to stop, start, restart or remove services. Its id is the store's version, so
+    // intents are recorded one at a time, or two could get the same id.
     recordIntent: (request, call) =>
       underQuota.run(() => recordIntent(modules, request, call), call.signal),
     listServiceStatuses: async ({ serviceIds }) => ({

@@ -64,8 +64,8 @@ function refusal({ spec, id }: Service, text: string): SwarmError {
 }
 
 /**
- * Ends a wait or a pause of the release. After a failure or a manual pause, the update resumes where it was: earlier
- * failures no longer count, and its deadline restarts.
+ * Ends a wait or a pause between the steps of an update. After a failure or a manual pause, the update resumes where it
+ * was: earlier failures no longer count, and its deadline restarts.
  */
 function continued({ service, status, nowMs }: Steering): UpdateStatus {
   const { release } = status;

@@ -47,8 +47,8 @@ export function checkGrant({ role, team }: RoleGrant): void {
 }
 
 /**
- * Removes the logins, sessions and invitations of `subjects` that have no role apart from `lost`. Otherwise they would get
- * the roles of whoever is given that name next.
+ * Removes the logins, sessions and invitations of `subjects` that have no role once the bindings `lost` are gone.
+ * Otherwise they would get the roles of whoever is given that name next.
  */
 function endLoginsWithoutRole(
   tx: Transaction,
@@ -66,15 +66,18 @@ function endLoginsWithoutRole(
 }
 
 /**
- * Removes the program tokens whose creator is no admin without `lost`. They are invalid anyway, but would be valid again
- * once that name is an admin's.
+ * Removes the tokens of programs (such as CI jobs) whose creator is not an admin once the binding `lost` is gone. They
+ * are invalid anyway, but would be valid again if that user name became an admin's.
  */
 function endTokensWithoutCreator(tx: Transaction, lost?: RoleBinding): void {
   for (const token of tx.view.accessToken.all())
     if (hasLostCreator(token, tx.view, lost)) tx.remove("accessToken", token);
 }
 
-/** Removes role bindings, and the logins and program tokens that depend on them alone. At most one may be an admin's. */
+/**
+ * Removes role bindings, and the logins and program tokens that depend on them alone. At most one of `bindings` may
+ * grant the role admin.
+ */
 export function removeBindings(tx: Transaction, bindings: readonly RoleBinding[]): void {
   for (const one of bindings) tx.remove("roleBinding", one);
   const admin = bindings.find(({ spec }) => spec?.grant?.role === "admin");
@@ -120,7 +123,8 @@ export function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): 
     throw new SwarmError("not-found", `${subject.replace(":", " ")} has no role in ${where}`);
   }
   checkGrant(grant);
-  // A promotion must not revive a token that was created while its creator was losing the role.
+  // Remove such tokens before any promotion too. One that was created while its creator was losing the role admin would
+  // otherwise become valid again.
   endTokensWithoutCreator(tx, grant.role === "admin" ? undefined : old);
   if (old) return tx.update("roleBinding", { ...old, spec });
   if (tx.view.roleBinding.size >= BINDINGS_MAX)

@@ -70,7 +70,7 @@ export function serviceEntries(
   });
 }
 
-/** The volumes that stand for the project's directories. */
+/** The volumes that take the place of the Compose project's bind-mounted directories. */
 export function directoryVolumes(stack: string, files: string): readonly StackVolume[] {
   const { Directory = "/", Paths = {} } = parse(files).Inputs ?? {};
   return Object.entries(Paths).flatMap(([path, { Kind, Files }]) => {

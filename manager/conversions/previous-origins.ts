@@ -1,6 +1,7 @@
 /**
- * What a rollback returns to includes `Origins`: where the services' settings came from. Releases before 0.6.0 did not write that
- * field, and 0.6.0 copied their text into the record without it.
+ * A stack's `previous`, the JSON text that describes what a rollback returns to, includes `Origins`: where the
+ * services' settings came from. Skep before 0.6.0 did not write that field, and 0.6.0 copied the text into the stack's
+ * record without adding it.
  */
 import type { ServiceSpec as ServiceSpecJson } from "../../contract/api/service-types.ts";
 import type { RecordedService } from "../../contract/api/stack-record-types.ts";

@@ -1,6 +1,6 @@
 /**
- * 0.6.0 keeps the protection of a removed site only in its stack's record, which forgets old services. This copies it
- * to the site's address, once all managers can store it there.
+ * Skep 0.6.0 keeps the password and IP allowlist of a removed site (a domain or path) only in its stack's record, which
+ * forgets old services. This copies them to the record of the site's domain, once all managers can store them there.
  */
 import { canSwitchBackupsOff as areManagersUpgraded } from "../../model/backup-schedule.ts";
 import {

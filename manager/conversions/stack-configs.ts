@@ -42,7 +42,10 @@ function textOf(config: Config): string {
   }
 }
 
-/** Whoever is limited to one of these labels may read the record. A stored record gets no new readers. */
+/**
+ * The labels that decide who may read the stack's record: users who are limited to one of them. A record that is
+ * already stored gains no labels, and so no new readers.
+ */
 function accessOf(
   name: string,
   holders: readonly (Service | Config)[],
@@ -91,7 +94,10 @@ function withFiles(
   };
 }
 
-/** Nobody vouches for the content by converting it. The record of changes says who created the config. */
+/**
+ * The record with the rollback target from `config`. No person is recorded as its writer, because converting it does
+ * not vouch for its content. The change history says who created the config.
+ */
 function withPrevious(stack: Stack, config: Config): Stack {
   const origin = { timeMs: createdAtMs(config), configId: config.id, configName: nameOf(config) };
   return {

@@ -39,8 +39,9 @@ function documentsIn(texts: readonly string[]): readonly unknown[] {
 }
 
 /**
- * Returns a test of whether the files give a label to the service with that key. If the Compose files alone cannot tell, any
- * mention counts. Should that err, the next plan says that a setting ends, and nothing happens unnoticed.
+ * Returns a test of whether the files give a label to the service with that key. If the Compose files alone cannot
+ * tell, any mention counts. If that wrongly attributes a label to the files, the next deployment's plan says that the
+ * setting ends, so nothing happens unnoticed.
  * @param others the files that the Compose files refer to
  */
 export function writtenIn(

@@ -385,7 +385,7 @@ function asBooting(
   return isDeepStrictEqual(decision, last) ? undefined : decision;
 }
 
-/** Time added to all grace periods but the shortest. */
+/** Extra time for a node that a new leader has not seen yet. It is added to all grace periods but the shortest. */
 function extraMs({ cause }: Entry, { heartbeatMs }: Graces): number {
   return cause === "new-leader" ? NEW_LEADER_HEARTBEATS * heartbeatMs : 0;
 }

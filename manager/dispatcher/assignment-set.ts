@@ -66,7 +66,10 @@ function withOwners(task: Task, view: StoreView): Task {
   return { ...task, volumeAccess: { ...task.volumeAccess, owners: Object.fromEntries(owners) } };
 }
 
-/** Adds the generations that the task's volumes must have before it is prepared. */
+/**
+ * Adds the generations that the task's volumes must have reached before the node prepares it. A generation is a number
+ * stored with a volume, which reveals a disk that has gone back in time.
+ */
 function withGenerations(task: Task, view: StoreView): Task {
   if (stateOf(task) >= TaskState.READY || volumeSources(task.spec).length === 0) return task;
   const [cluster] = view.cluster.all();

@@ -22,7 +22,10 @@ export const OFFSITE = "off-site";
 export interface Site {
   readonly repository: Repository;
   readonly writer: Writer;
-  /** A restored swarm is a new writer. These are all writers of this swarm: the original first, and `writer` last. */
+  /**
+   * A swarm that is restored from a backup writes under a new identity. These are all that this swarm has had: the
+   * original first, and `writer` last.
+   */
   readonly line: readonly Writer[];
   readonly store: Store;
   /** The IDs of snapshots that are treated as missing. */

@@ -20,8 +20,8 @@ import type { DataModules } from "../../volumes/modules.ts";
 import { listSnapshots, type Site } from "./copies.ts";
 
 /**
- * How long a copy may make no progress. It delays the copy of the swarm's state, but an engine sends nothing until it
- * has read the whole image.
+ * How long a copy may make no progress. A stalled copy delays that of the swarm's state, but the limit must be long,
+ * because a Docker Engine sends nothing until it has read the whole image.
  */
 const STALL_MINUTES_MAX = 15;
 
@@ -52,7 +52,10 @@ export function pinnedReference({ id, imageId }: KeptImage): string {
   return pinnedTo(nameIn(id), imageId);
 }
 
-/** The references in the services' present specs. Other replicated images are needed only by rollbacks. */
+/**
+ * The references in the services' present specs. The other images that the swarm keeps on its nodes are needed only by
+ * rollbacks.
+ */
 export function presentReferences(view: StoreView): ReadonlySet<string> {
   return new Set([...view.service.all()].flatMap(({ spec }) => imagesOf(spec?.task)));
 }

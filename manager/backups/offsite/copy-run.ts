@@ -85,7 +85,8 @@ class CopyRun {
     const { signal } = this.#attempt;
     await this.#site.repository.open(signal);
     await settleInheritance(this.#site, signal);
-    // The state goes before the sets. It is small, and no volume can be brought back without it.
+    // The state goes before the backup sets (each is one backup of all volumes of a replica). It is small, and no
+    // volume can be brought back without it.
     const imageProblems = await this.#copyStateWithImages(status);
     const entries = await listSnapshots(this.#site, signal);
     const copies = backupsAmong(entries);
@@ -295,7 +296,8 @@ async function bringUpToDate(
     problem = await run.copy(status);
     await noteCopied();
     await repositoryCheck.readNewSnapshots();
-    // Expire nothing until the damaged snapshots are known, or a damaged one could replace a good one.
+    // Expire nothing until a check has found out which snapshots are damaged, or a damaged one could replace a good
+    // one.
     if (status.now.damage?.isSurveyed !== false) await run.expire(status);
   } catch (error) {
     // Damage can make a copy fail. Go on to the check, which is what repairs it.

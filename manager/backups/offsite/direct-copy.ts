@@ -27,7 +27,7 @@ export class DirectCopies {
   readonly #site: Site;
   readonly #modules: DataModules & { readonly nodeId: string };
   readonly #reporter: Reporter;
-  /** The complete snapshots, in the order of their markers. */
+  /** The complete snapshots, in the order in which they were marked as complete. */
   readonly #entries: Entry[];
 
   /**
@@ -58,7 +58,8 @@ export class DirectCopies {
     const { nodes, nodeId: leaderId } = this.#modules;
     const { signal } = this.#reporter;
     const trees = files.filter(({ isIncremental }) => isIncremental);
-    // The same backup node each time, if possible: restic may have to compare inodes.
+    // Use the same node each time, if possible. To find unchanged files, restic may have to compare their inodes with
+    // those in the parent snapshot, and inodes differ between nodes.
     const rank = ({ nodeId }: StoredBackup): string => (nodeId === leaderId ? "" : nodeId);
     const reasons: string[] = [];
     for (const file of trees.toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1))) {

@@ -49,7 +49,8 @@ export async function inheritedStatus(
     const entries = await listSnapshots(requireSite(modules), signal);
     const there = new Set(imagesAmong(entries).map(({ image }) => image.id));
     const { takenAtMs = 0 } = statesAmong(entries)[0] ?? {};
-    // A run saves the state first, so a saved state does not prove that the run's backup sets were copied.
+    // An off-site run saves the swarm's state first, so a saved state does not prove that the run copied the volume
+    // backups.
     const copies = completeAmong(backupsAmong(entries));
     const isWhole = hasLastSets(modules.store.view, copies);
     return {
@@ -59,7 +60,7 @@ export async function inheritedStatus(
     };
   } catch (error) {
     if (signal.aborted || !isSwarmError(error)) throw error;
-    // The first copy follows at once, and reports what is wrong.
+    // Return no status: the first off-site run follows at once, and reports what is wrong.
     return {};
   }
 }

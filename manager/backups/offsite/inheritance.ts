@@ -8,7 +8,7 @@ import type { OffsiteInheritance } from "../../../proto/generated.ts";
 
 /**
  * The snapshots that `ancestor` wrote before a successor was restored from it. Normally these are all its snapshots,
- * including backup sets that are newer than the restored state. The exception is an ancestor that has saved a state
+ * including volume backups that are newer than the restored state. The exception is an ancestor that has saved a state
  * after its successor's first, and so still runs. Only then is the list cut by time, since not every snapshot has a
  * serial number. So a wrong clock cannot hide the last sets of a swarm that was really lost.
  */

@@ -38,7 +38,8 @@ function withoutReplacedDamage(files: readonly StoredBackup[]): readonly StoredB
 
 /**
  * The backups on nodes that the repository lacks and that would not expire there at once. They are grouped by backup
- * set, the newest first, then by backup; the innermost list has that backup's file on each node.
+ * set (one backup of all volumes of a replica), the newest first, then by backup; the innermost list has that backup's
+ * file on each node.
  */
 export function setsToCopy(
   view: StoreView,

@@ -193,7 +193,9 @@ export class RepositoryCheck {
     return true;
   }
 
-  /** Whether the snapshot is intact. A tree must also convert to an archive, as in a restore. */
+  /**
+   * Whether the snapshot is intact. A snapshot of a directory tree must also convert to an archive, as in a restore.
+   */
   async #isRestorable(entry: Entry): Promise<boolean> {
     const { repository } = this.#site;
     const { signal } = this.#attempt;

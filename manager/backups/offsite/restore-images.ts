@@ -58,8 +58,8 @@ export class ImageRestorer {
   }
 
   /**
-   * Restores every replicated image that no node has. Throws at the end if a service's current image is missing; a
-   * rollback's is a warning.
+   * Restores every image that the swarm should keep on its nodes, but that no node has. Throws at the end if a
+   * service's current image is missing; a rollback's is a warning.
    */
   async restoreAll(reporter: Reporter): Promise<void> {
     const { store } = this.#modules;

@@ -89,7 +89,7 @@ export async function setOffsite(
       // `deletionTriedAtMs` is reset, because new credentials may differ in their right to delete.
       const status = make("OffsiteStatus", {
         ...(isSamePlace ? old?.status : inherited),
-        // The restore may have met damage.
+        // Keep any damage that was found in the repository while the swarm was restored from it.
         ...(endsRestore && { damage: old?.status?.damage }),
         warning,
         deletionTriedAtMs: 0,

@@ -1,6 +1,6 @@
 /**
- * Turns the maintenance pages of sites on and off. The state is stored in the proxy object, so deployments do not
- * change it, and no task is replaced.
+ * Turns the maintenance pages of sites (domains or paths that the proxy serves) on and off. The state is stored in the
+ * proxy object, so deployments do not change it, and no task is replaced.
  */
 import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";

@@ -79,7 +79,9 @@ export function refuseClashes(
   );
 }
 
-/** The port clashes of the enabled proxy. Nodes that are down are left out, since they have a finding of their own. */
+/**
+ * The port clashes of the enabled proxy. Nodes that are down are left out, since `swarm doctor` reports them anyway.
+ */
 export function portClashes(view: StoreView): readonly PortClash[] {
   const spec = view.service.get(proxyOf(view)?.serviceId ?? "")?.spec;
   if (!spec) return [];

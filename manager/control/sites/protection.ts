@@ -1,4 +1,4 @@
-/** Limits the number of users and allowed ranges in the proxy's configuration. */
+/** Limits the total number of password users and allowed IP ranges in the proxy's configuration. */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { claimsOf, protectorOf, urlOf } from "../../../model/site-protection.ts";
@@ -6,7 +6,10 @@ import type { Service, ServiceSpec } from "../../../proto/generated.ts";
 import { userCountOf } from "../../sites/passwords.ts";
 import type { StoreView } from "../../store/tables.ts";
 
-/** Caddy's configuration repeats the users and the ranges for each site. An entry takes about 100 bytes, and twice that behind a trusted proxy. */
+/**
+ * Caddy's configuration repeats the users and the ranges for each site (a domain or path) that they protect. An entry
+ * takes about 100 bytes, and twice that behind a trusted proxy.
+ */
 const GUARD_ENTRIES_MAX = 20_000;
 
 function entriesFor(view: StoreView, services: Iterable<Pick<Service, "spec">>): number {

@@ -10,7 +10,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { readView, type Rpc } from "../context.ts";
 import { timeText } from "./site-states.ts";
 
-/** The hosts that belong entirely to `team`; all hosts if `team` is empty. */
+/** The host names whose paths are all served by services of `team`; all host names if `team` is empty. */
 function hostsFor(view: StoreView, proxy: EnabledProxy, team: string): readonly Host[] {
   return hostsOf(view, proxy).filter(
     ({ routes }) => team === "" || routes.every(({ service }) => ownerOf(service.spec) === team),

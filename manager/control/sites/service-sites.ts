@@ -1,4 +1,7 @@
-/** Validates the sites of a service. The store checks again that each site is free when it applies the change. */
+/**
+ * Validates the sites of a service: the domains, or paths of one, at which the swarm's proxy serves it. The store
+ * checks again that each site is free when it applies the change.
+ */
 import { domainToUnicode } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
@@ -61,7 +64,10 @@ function withDerivedOptions(view: StoreView, spec: ServiceSpec): ServiceSpec {
   return { ...spec, https: { ...https, ...derived } };
 }
 
-/** `spec` with what its sites need. Throws `failed-precondition` if it has any, and the swarm has no proxy. */
+/**
+ * `spec` with what its sites need: the proxy's network, a readiness probe, and the IDs of their secrets. Throws
+ * `failed-precondition` if it has sites, and the swarm has no proxy.
+ */
 export function behindProxy(view: StoreView, spec: ServiceSpec): ServiceSpec {
   const proxy = proxyOf(view);
   if (spec.https?.sites.length && !proxy)

@@ -1,4 +1,4 @@
-/** Whether each site is served, and what is wrong with it. */
+/** Whether each site (a domain, or a path of one, at the swarm's proxy) is served, and what is wrong with it. */
 import { groupBy } from "../../../lib/group-by.ts";
 import { blocksAround } from "../../../lib/subnet.ts";
 import { urlOf } from "../../../model/site-protection.ts";
@@ -31,7 +31,10 @@ export const timeText = (ms: number): string =>
 const problemWith = (code: string, text: string): SiteProblem =>
   make("SiteProblem", { code, text });
 
-/** Says which old service still serves a site or port during a handover, and until when. */
+/**
+ * Says which old service still serves a site or port, and until when. That is so during a handover: after a deployment
+ * has moved the site or port to another service, and until that one is ready.
+ */
 export function handoverText(view: StoreView, handover: Handover, item: Passage): string {
   const target = view.service.get(item.receiverId);
   const end = timeText(item.beganAtMs + HANDOVER_MS_MAX);
@@ -77,7 +80,8 @@ function problemOf(
     return problemWith("site-certificate-failed", withExpiry(text));
   }
   if (record?.reach && !(isOwn && isLate)) {
-    // Renewals go on while one address is silent, and may fail for another reason.
+    // Renewals go on while one of the name's addresses does not answer, and may fail for another reason. So show that
+    // too.
     const failure = record.error && !isOwn ? `; the last order has failed: ${record.error}` : "";
     if (!failure && !isLate) return record.reach;
     return problemWith(record.reach.code, withExpiry(record.reach.text + failure));
@@ -152,8 +156,8 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
       const isChecked = hasProxy && hasTask && needsSiteChecks(route);
       const check = isChecked ? lastCheck(view, route) : undefined;
       const isAnswering = !isChecked || (check !== undefined && !check.isBroken);
-      // Choose between the host's problem and the site check's. Silent addresses rank lowest, since the doctor may
-      // merge them into a node's finding.
+      // Choose between the problem of the host name and that found by the last test request to the site. Addresses that
+      // do not answer rank lowest, since `swarm doctor` may merge them into its report on a node that is down.
       const isCheckWorse = check?.isBroken || problem?.silentAddresses.length;
       const worse = isCheckWorse && !check?.problem?.silentAddresses.length ? check?.problem : null;
       const isStopped = !source && Boolean(service.spec?.stopped);

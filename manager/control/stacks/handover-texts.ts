@@ -1,4 +1,7 @@
-/** Tells users which of a stack's sites and ports are still served by the services that had them before. */
+/**
+ * Tells users which of a stack's sites (domains or paths) and ports are still served by the services that had them
+ * before a deployment, because their new services are not ready yet.
+ */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { isOpen } from "../../../model/handover.ts";
 import { labelOf } from "../../../model/owner.ts";

@@ -1,5 +1,6 @@
 /**
- * Begins the handovers of the sites and ports that a deployment moves from a source service to a target service
+ * Begins the handovers of the sites (domains or paths) and ports that a deployment moves from a source service to a
+ * target service. A handover keeps the source's old tasks serving until the target is ready
  * (docs/decisions/0037-stack-records.md).
  */
 import { isDeepStrictEqual } from "node:util";

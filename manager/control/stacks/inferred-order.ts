@@ -1,6 +1,6 @@
 /**
- * Compose mode infers the update order `start-first` for a service without data, or with data that its tasks already
- * share. An update after which that no longer holds must return to `stop-first`.
+ * A deployment in Compose mode (`swarm up`) infers the update order `start-first` for a service without data, or with
+ * data that its tasks already share. An update after which that no longer holds must return to `stop-first`.
  */
 import { repositoryIn } from "../../../contract/api/image.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
@@ -35,12 +35,12 @@ const hasReplicas = (spec: ServiceSpec): boolean =>
 function endsReason(before: ServiceSpec, spec: ServiceSpec, service: Service): boolean {
   if (!storageOf(spec.task).isWritable) return false;
   if (!storageOf(before.task).isWritable) return true;
-  // Release 0.6.0 inferred `start-first` when it took bind mounts for logs or settings. Such a spec shows by its
-  // rollback order, which no deployment infers as `start-first` for a service with data.
+  // Skep 0.6.0 inferred `start-first` when it took a service's bind mounts for logs or settings. Such a spec is
+  // recognized by its rollback order `start-first`, which deployments do not infer for a service with data.
   const { directories, written } = storageOf(before.task);
   if (before.rollback?.order === Order.START_FIRST && directories.length === written.length)
     return true;
-  // If a service has data and no site, `start-first` was set by a user and not inferred.
+  // If a service has data and no domain (`skep.https`), `start-first` was set by a user and not inferred.
   if (!before.https) return false;
   return (
     !spec.https ||
@@ -61,8 +61,8 @@ export function withSafeOrder(view: StoreView, draft: Draft): Draft {
   const name = nameOf(service);
   const { services = [] } = view.stack.get(labelOf(before, STACK_LABEL))?.spec ?? {};
   // Without a stack record, it is unknown who chose the order. It then counts as inferred if the service had no data,
-  // since two writers are worse than a gap. For a service with data, only deployments that write a record infer
-  // `start-first`.
+  // since two writers are worse than downtime. If it had data, a user chose it: every deployment that infers
+  // `start-first` for such a service also writes a record.
   const inferred = services.find((one) => one.name === name)?.inferred;
   const isInferred = (key: keyof typeof ORDER_FIELDS): boolean =>
     before[key]?.order === Order.START_FIRST &&

@@ -106,8 +106,8 @@ export function writeRemovals(
   nowMs: number,
 ): Removed {
   for (const service of services) {
-    // Removing the service would drop its slot holds, and a later deployment could start on half moved or half
-    // restored volumes.
+    // Removing the service would drop its holds, the stored markers that keep its replicas stopped, and a later
+    // deployment could start on half moved or half restored volumes.
     if (service.holds.some(({ isReleased }) => !isReleased))
       throw failedPrecondition(
         `service ${nameOf(service)} is held by an operation on its data. Next: swarm backup operations`,
@@ -140,7 +140,8 @@ function checkedRemovals(...removal: Parameters<typeof writeRemovals>): Removed 
 function needsStart(view: StoreView, service: Service): boolean {
   if (isStoppedOrAtZero(service) || service.spec?.schedule) return Boolean(service.spec?.stopped);
   const tasks = currentTasks(view, service);
-  // An update, a backup and a move start the replicas by themselves.
+  // A service that is being updated, or is stopped for a backup or move of its data, needs no start: those start its
+  // replicas by themselves.
   const isIdle = !isUpdating(service) && service.holds.length === 0;
   return isIdle && tasks.length > 0 && tasks.every(hasEnded);
 }
@@ -188,8 +189,8 @@ function withGoals(
 }
 
 /**
- * A completed release shows as failed only while one of its services keeps crashing. Stopping the service ends the
- * crashes, so the failure is stored first.
+ * A completed release (deployment) of a stack shows as failed only while one of its services keeps crashing. Stopping
+ * the service ends the crashes, so the failure is stored first.
  */
 function noteCrashes(tx: Transaction, stopping: readonly Service[], nowMs: number): void {
   for (const [name, services] of groupBy(stopping, ({ spec }) => labelOf(spec, STACK_LABEL))) {
@@ -217,7 +218,7 @@ export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, cal
     );
     const order = intentOrder(endsTasks(intent) ? named : withGoals(view, named, request));
     const services = [...order.keys()];
-    // Unless it is applied at once, the final state is tried in a transaction that is dropped, so that the request is
+    // Unless the request is applied at once, its final state is tried in a transaction that is dropped, so that it is
     // refused before anything changes.
     const isImmediate = action === "remove" && (request.isImmediate || services.length === 0);
     const end = isImmediate ? tx : new Transaction(view);

@@ -1,5 +1,6 @@
 /**
- * Filters outdated volumes and notices out of a stack's record. The planner reads the filtered record, so the next
+ * Filters outdated volumes and notices out of a stack's record. A notice tells `swarm doctor` of data, backups, a site
+ * or a service that a deployment has left behind or ended. The planner reads the filtered record, so the next
  * deployment drops them from the store.
  */
 import { cleanPath } from "../../../contract/bind-mount.ts";

@@ -1,4 +1,7 @@
-/** The parts of a stack's record that only the leader writes: who may access it, its releases, and its removed services. */
+/**
+ * The parts of a stack's record that only the leader writes: who may access it, its releases (deployments and
+ * rollbacks), and its removed services.
+ */
 import { hash } from "node:crypto";
 import type { KeptFile } from "../../../contract/api/stack-types.ts";
 import {
@@ -276,7 +279,7 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: nu
   if (name === "") return;
   const stored = tx.view.stack.get(name);
   const isCompose = gone.some(isInComposeMode);
-  // A removal creates a record only for a stack in Compose mode.
+  // A removal creates a record only for a stack in Compose mode: one that was deployed with `swarm up`.
   if (!stored && !isCompose) return;
   const services = servicesOf(tx.view, name);
   const annotations = annotationsOf(name, services);

@@ -1,6 +1,6 @@
 /**
- * Volume copies are assigned to replicas by the service's name. After a rename, all replicas would get the same copy,
- * and the other copies would be left behind.
+ * A volume has a separate copy on each node that uses it, and copies are assigned to replicas by the service's name.
+ * After a rename, all replicas would get the same copy, and the other copies would be left behind.
  */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";

@@ -152,7 +152,8 @@ function stepOf(
       updateDraft(view, { ...write.update, version }, modules.clock.now(), true),
     );
   checkVersion(stored, version);
-  // Removing the service would drop its slot holds, and a successor could start on half moved or half restored volumes.
+  // Removing the service would drop its holds, the stored markers that keep its replicas stopped, and a successor could
+  // start on half moved or half restored volumes.
   if (stored.holds.some(({ isReleased }) => !isReleased))
     throw failedPrecondition(
       `service ${nameOf(stored)} cannot be removed while an operation on its data holds it, so nothing was deployed. Next: swarm backup operations`,
@@ -267,7 +268,8 @@ function* writeServices(
     ...drafts.map(({ service }) => [service.id, service] as const),
   ]);
   const returned = created[0] ? formerTeamWarnings(view, created[0], call.caller) : [];
-  // Removals come first, because they free names and claims. Each other service is checked against the end state.
+  // Removals come first, because they free names, ports and domains. Each other service is checked against the end
+  // state.
   for (const service of gone) writeRemoval(tx, service);
   // A request that only removes services brings no record, so it is noted in the stored record like `service rm`.
   if (spec === null && drafts.length === 0) noteRemoval(tx, gone, modules.clock.now());
@@ -297,8 +299,8 @@ function* writeServices(
     isStackRollback: request.returnsTo > 0,
   });
   yield;
-  // The deployment cancels the pending intents of the services that it selects. A pending removal is cancelled for all
-  // services, since it must not be partial.
+  // The deployment cancels the pending intents (stored requests to stop, start, restart or remove) of the services that
+  // it selects. A pending removal is cancelled for all services, since it must not be partial.
   const left = new Set(request.leftIds);
   for (const service of servicesOf(view, name).filter(isPending))
     if (!end.has(service.id) && (left.has(service.id) || service.intent.action === "remove"))
@@ -375,8 +377,8 @@ async function transact(
 }
 
 /**
- * A transaction with new secrets or configs is not shrunk by dropping revisions: if it is too large, the caller stages
- * those objects first.
+ * A transaction with new secrets or configs is not shrunk by dropping revisions: if it is too large, the caller stores
+ * those objects beforehand, in separate transactions.
  */
 export const deployStack: Rpc<"deployStack"> = (modules, request, call) =>
   transact(

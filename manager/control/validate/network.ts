@@ -19,7 +19,7 @@ import { PREDEFINED_LABEL } from "../../../contract/api/labels.ts";
 /** VXLAN ids have 24 bits (RFC 7348 §5). */
 const VXLAN_ID_MAX = 2 ** 24 - 1;
 
-/** Has the default subnet size. */
+/** Stands for the IPv4 subnet of a network that requests none. It has the default subnet size. */
 const ANY_SUBNET = { subnet: `0.0.0.0/${DEFAULTS.subnetBits}` };
 
 type Block = readonly [ipaddr.IPv4 | ipaddr.IPv6, number];

@@ -14,7 +14,7 @@ import { checkMetricUrl } from "./metric-url.ts";
 const STEPS_MAX = 50;
 const COMMAND_CHARS_MAX = 4_096;
 
-/** Checks that the shares grow, and that each pause and wait has a purpose. */
+/** Checks the steps of an update: the percentages of tasks must grow, and each pause and wait must have a purpose. */
 function checkSteps(steps: readonly ReleaseStep[]): void {
   if (steps.length > STEPS_MAX) throw invalid(`a release may have ${STEPS_MAX} steps at most`);
   let share = 0;
