@@ -1,6 +1,7 @@
 /**
- * Drives handovers: switches each site or port to its target service once that is ready, and then lets the source
- * service's tasks stop (docs/decisions/0037-stack-records.md).
+ * Drives handovers. When a deployment moves a site (a domain that the swarm's proxy serves) or an ingress port from a
+ * source service to a target service, the source keeps serving it. This switches it to the target once that is ready,
+ * and then lets the source's tasks stop (docs/decisions/0037-stack-records.md).
  */
 import { isDeepStrictEqual } from "node:util";
 import { isSwarmError } from "../lib/errors.ts";

@@ -23,7 +23,7 @@ export class LeaderLink {
   readonly #modules: LeaderLinkModules;
   readonly #timeoutFactor: number;
   #connection: RpcConnection | undefined;
-  /** By the addresses that calls were sent to. Aborting one fails those calls. */
+  /** One controller for each leader's address that calls were sent to. Aborting it fails those calls. */
   readonly #leaders = new Map<string, AbortController>();
   readonly #forgetUpdates: () => void;
 

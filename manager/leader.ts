@@ -82,7 +82,11 @@ export interface LeaderOptions {
 
 export interface LeaderModules extends WithStore, Pick<UnsupportedManagersModules, "askVersion"> {
   readonly raft: Pick<RaftNode, "status" | "watchStatus" | "removeMember">;
-  /** An outvoted manager that is elected must not act on its state until it has handed over. @default false */
+  /**
+   * Whether this manager's state differs from that of the majority. If it is elected anyway, it must not act on that
+   * state, and waits until it has handed over the leadership.
+   * @default false
+   */
   readonly isOutvoted?: () => boolean;
   readonly csi: ControllerDrivers;
   /** Audit log of access to running tasks while this manager leads. */
@@ -91,7 +95,7 @@ export interface LeaderModules extends WithStore, Pick<UnsupportedManagersModule
   readonly openRepository: OpenRepository;
   readonly state: SwarmState;
   readonly readMetric: MetricReader;
-  /** For calls to the names of sites. */
+  /** For HTTP requests to the domains that the swarm's proxy serves (sites). */
   readonly web: Web;
   /** Reads the passphrase of scheduled backups. @default they are not encrypted */
   readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
@@ -112,7 +116,7 @@ interface Serving {
  * leadership ends.
  */
 export class Leader implements StandbyApi {
-  /** Outlives terms: a follower fills it from the leader. */
+  /** The history of resource usage. It outlives terms: while this manager is a follower, it copies the leader's. */
   readonly usage: UsageHistory;
   readonly #options: LeaderOptions;
   readonly #modules: LeaderModules;
@@ -120,7 +124,10 @@ export class Leader implements StandbyApi {
   /** The term of `#serving`; 0 without it. */
   #term = 0;
   readonly #termChanged = new Condition();
-  /** The last term in which the conversions have run. */
+  /**
+   * The last term in which the conversions have run, which rewrite stored objects of older versions in the current
+   * form.
+   */
   #convertedTerm = 0;
   #hasLed = false;
   #hasFollowed = false;
@@ -147,7 +154,8 @@ export class Leader implements StandbyApi {
       const term = this.#term;
       yield { term };
       while (term === this.#term) await this.#termChanged.wait(signal);
-      // Every node waits here, and registers as soon as it is told.
+      // All nodes wait here, and each registers as soon as it is told of the new term. Yield to the event loop between
+      // them.
       await this.#modules.clock.turn();
     }
   }
@@ -198,7 +206,8 @@ export class Leader implements StandbyApi {
     const isFirst = !this.#hasLed;
     this.#hasLed = true;
     if (!isFirst || nodeGraceMs === undefined) return times;
-    // The stored states are those of the old cluster, so they become unknown at once.
+    // The stored states of the nodes are from before a restore, a forced new cluster or a change of this manager's
+    // address, so they become UNKNOWN at once.
     const unknownGraceMs = times.newLeaderGraceMs + nodeGraceMs * timeoutFactor;
     return { ...times, newLeaderGraceMs: 0, unknownGraceMs };
   }
@@ -224,7 +233,8 @@ export class Leader implements StandbyApi {
     const leases = new Leases(store, modules);
     const records = new VolumeRecords({ ...modules, nodes, leases }, signal);
     const isColdStart = !this.#hasLed && !this.#hasFollowed;
-    // Before any controller runs, because no other manager vouches that this state is the latest.
+    // Mark the records of volumes as unconfirmed until the nodes have listed their volumes, because no other manager
+    // vouches that this state is the latest. This must happen before any controller runs.
     if (isColdStart) await records.doubt(signal);
     const dispatcher = new Dispatcher(
       { nodeId, isColdStart, times: this.#times() },
@@ -249,7 +259,7 @@ export class Leader implements StandbyApi {
     this.#serving = { dispatcher, autoscaler, logs, taskAccess, schedulers, work };
     const isSite = (name: string): boolean => store.view.service.by("site", name).size > 0;
     const callName = nameCaller(modules.web, modules.clock, isSite);
-    // These loops begin with a slice of all tasks, so each starts in a turn of its own.
+    // These loops begin by reading a batch of tasks, so each starts in its own turn of the event loop.
     const inTurn =
       (loop: LeaderLoop): LeaderLoop =>
       async (inner) => {

@@ -22,7 +22,10 @@ export interface OwnNode {
   readonly disk: () => Promise<DiskReport>;
   /** Starts a new cluster from the local manager's state. Returns immediately. */
   readonly beginAnew: () => void;
-  /** Applies the setting of the access port, and tells the result. @default there is none */
+  /**
+   * Applies the setting of the access port (the API's TLS port for users), and tells the result.
+   * @default there is none
+   */
   readonly accessPort?: () => Promise<AccessPortReport | null>;
   /** @default it makes no scheduled backups of the state */
   readonly stateBackup?: () => StateBackupReport | null;

@@ -81,7 +81,7 @@ export interface ManagerOptions extends LeaderOptions {
 export interface ManagerModules extends BaseModules, Pick<LeaderModules, "backupPassphrase"> {
   readonly tls: NodeTls;
   readonly own: OwnNode;
-  /** See {@link LockModules}. */
+  /** Locks or unlocks this node's stored TLS key when the swarm's autolock changes. See {@link LockModules}. */
   readonly lockCertificate: LockModules["lockCertificate"];
   /** Throws unless a backup of the state can be restored. @default it is restored in this process */
   readonly proveBackup?: LeaderModules["state"]["prove"] | undefined;
@@ -202,7 +202,10 @@ export class Manager {
     return this.raft.status().leading !== 0 && !this.isOutvoted;
   }
 
-  /** Until the state is converted, users' changes wait as they do during an election. */
+  /**
+   * Until the leader has converted the stored objects of older versions, users' changes wait as they do during an
+   * election.
+   */
   get #acceptsChanges(): boolean {
     return this.isLeading && this.#leader.hasConverted;
   }
@@ -360,7 +363,7 @@ export class Manager {
     const caServer = new CaServer({ ...this.#modules, store: new ReplicatedCaStore(this.store) });
     const membership = new Membership({ store: this.store, raft: this.raft });
     return {
-      // Other managers call this one. A forwarded call is not forwarded again.
+      // The API to which other managers forward calls. A forwarded call is not forwarded again.
       control: orRefuse(ControlService, () => (this.#acceptsChanges ? local : undefined)),
       // Agents get the leader's address instead: relaying their streams would gain nothing.
       dispatcher: orRefuse(DispatcherService, () => serving()?.dispatcher),

@@ -66,7 +66,8 @@ export class Membership implements MembershipApi {
   /** Refuses a manager of an older version that would lose data already in use. */
   #mustStoreAll(storable: string): void {
     const { view, baseline } = this.#modules.store;
-    // Former sites never expire, so they would keep an older manager out for good. The other managers go on storing them.
+    // Ignore the records of former sites (protected domains that a service has given up): they never expire, so they
+    // would keep an older manager out for good. The other managers go on storing them.
     const keys = new Set(unstorable(storable, baseline));
     const [used] = inUse(keys, view, "SiteCertificate.formerSites");
     if (!used) return;
@@ -78,7 +79,10 @@ export class Membership implements MembershipApi {
     );
   }
 
-  /** Records what the new manager can store, so that nothing is written that it would lose as a member. */
+  /**
+   * Records which fields the new manager's version can store, so that nothing is written that it would lose as a
+   * member.
+   */
   async #noteStorable(nodeId: string, storable: string, signal: AbortSignal): Promise<void> {
     await this.#modules.store.update((tx) => {
       const node = tx.view.node.get(nodeId);

@@ -7,7 +7,10 @@ import { connectAllMs } from "./dispatcher/admission.ts";
 import { heartbeatPeriodMs } from "./dispatcher/pace.ts";
 import type { StoreView } from "./store/tables.ts";
 
-/** A node opens a missing connection after its next heartbeat. It gets this many. */
+/**
+ * A node opens a missing stream after its next heartbeat. It gets this many heartbeat periods before it is reported as
+ * missing.
+ */
 const HEARTBEATS_TO_CONNECT = 3;
 /** The time to answer a reachability check. The leader needs the result within the three seconds after which a node is down. */
 const ANSWER_MS = 500;
@@ -16,7 +19,10 @@ const ANSWER_MS = 500;
 export class NodeStreams {
   /** The id of each stream's node. */
   readonly open = new Map<ServedStream, string>();
-  /** When each node last closed a stream. One that went silent has had its time already. */
+  /**
+   * When each node last closed a stream, which starts its time to open another. A stream that ended because the node
+   * stopped answering is not recorded: that node has had its time already.
+   */
   readonly #closedAtMs = new Map<string, number>();
   readonly #own: { readonly nodeId: string; readonly timeoutFactor: number };
   readonly #clock: Clock;

@@ -6,13 +6,21 @@ import { decidedBy } from "./store/asker.ts";
 import { runController, type Controller, type WithStore } from "./store/controller.ts";
 import type { StoreView } from "./store/tables.ts";
 
-/** `Cluster.overlay_encryption`. */
+/**
+ * The key of `Cluster.overlay_encryption` (message and field number) in the lists of fields that managers can store.
+ */
 const FIELD = "Cluster.1500";
 
-/** Several times the interval at which nodes describe themselves, so that each has reported its plain peers. */
+/**
+ * How long all overlay traffic must have been encrypted before plain text is forbidden. Several times the interval at
+ * which nodes describe themselves, so that each has reported the peers to which it still sends plain text.
+ */
 export const ALL_ENCRYPTED_MS = 60_000;
 
-/** A manager that is not in the Raft group counts too: it could not join again once the field is in use. */
+/**
+ * Whether the node is a manager whose version cannot store `FIELD`. One that is not in the Raft group counts too: it
+ * could not join again once the field is in use.
+ */
 function isOldManager({ role, spec, description }: Node): boolean {
   const isManager = role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
   return isManager && unstorable(description?.storable ?? "").includes(FIELD);
@@ -32,7 +40,7 @@ function isAllEncrypted({ spec }: Cluster, view: StoreView): boolean {
 class EncryptionSwitch implements Controller {
   readonly kinds = ["cluster", "node"] as const;
   readonly #modules: WithStore<"clock">;
-  /** The monotonic time since which nothing has been plain. */
+  /** The monotonic time since which no node has reported unencrypted traffic. */
   #sinceMs: number | undefined;
 
   constructor(modules: WithStore<"clock">) {

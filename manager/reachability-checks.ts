@@ -1,4 +1,7 @@
-/** The leader asks the followers about the nodes that it misses, and hands over if many reach only them. */
+/**
+ * The leader asks the followers whether they reach the nodes that it has lost contact with, and hands over the
+ * leadership if many nodes reach only a follower.
+ */
 import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import { isSwarmError } from "../lib/errors.ts";
@@ -9,9 +12,15 @@ import type { RaftMember, RaftNode } from "../raft/index.ts";
 import type { NodeHealth } from "./dispatcher/node-health.ts";
 import type { DispatcherModules } from "./dispatcher/options.ts";
 
-/** The interval of rounds, and the timeout of one. They overlap, so that a follower that does not answer delays nothing. */
+/**
+ * The interval of rounds, and the timeout of one. Rounds overlap, so that a follower that does not answer delays
+ * nothing.
+ */
 const ROUND_MS = { pause: 1_000, limit: 10_000 };
-/** Nodes that are down or held are included in one of this many rounds. */
+/**
+ * Nodes that are down, or that the eviction rate limit keeps from being marked down, are asked about only once in this
+ * many rounds.
+ */
 const ROUNDS_PER_FULL_ROUND = 30;
 /** A manager hands over at most once in this time, in case the followers only seem to be better connected. */
 const HANDOVER_PAUSE_MS = 600_000;
@@ -31,7 +40,10 @@ export interface ReachabilityCheckModules extends Pick<
   readonly connect: (addr: string) => FollowerLink;
 }
 
-/** Whether more than a third of the nodes reach only that follower. It must also reach more in all, so handovers come to an end. */
+/**
+ * Whether more than a third of the nodes reach only that follower. The follower must also reach more nodes in all than
+ * this leader, so that leadership does not keep moving.
+ */
 function isBetter(
   { heardNodeIds, nodeCount }: ReportResponse,
   { store }: ReachabilityCheckModules,
@@ -50,7 +62,8 @@ export async function runReachabilityChecks(
   const { clock, log, raft, health, connect } = modules;
   const scope = new Scope(signal);
   let handedOverAtMs = -Infinity;
-  // Kept from round to round: a new connection would queue behind those of the missing nodes.
+  // The connections to the followers are kept from round to round: a new one would queue behind the connections of the
+  // missing nodes.
   const links = new Map<string, FollowerLink>();
   let openCalls = 0;
   const closeLinks = (): void => {

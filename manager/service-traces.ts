@@ -76,7 +76,7 @@ export class ServiceTraces {
   /** Writes the spans that end with a commit, while it is applied. */
   note({ events, timeMs, version }: Commit): void {
     const { tracer, clock, isLeading } = this.#modules;
-    // A snapshot does not tell when something happened.
+    // A commit without a time stands for a Raft snapshot, which does not tell when its changes happened.
     if (timeMs === 0 || !isLeading()) return;
     const endMs = clock.now();
     /** The requests that already have a span for the tasks created by this commit. */
@@ -105,7 +105,7 @@ export class ServiceTraces {
 
   #noteProgress(task: Task, old: Task): void {
     const { tracer } = this.#modules;
-    // From then on, the task's agent knows the times.
+    // Only the steps up to ASSIGNED get their spans here. From then on, the task's agent knows the times.
     if (old.status && task.status && stateOf(old) < TaskState.ASSIGNED) {
       const step = stepSpan(task, old.status, task.status);
       if (step) tracer.add(step);

@@ -2,10 +2,13 @@ import type { Clock } from "../../lib/clock.ts";
 import { CLOCK_SKEW_MS_MAX } from "../../contract/node-conditions.ts";
 import type { ClockOffset, SwarmTime } from "../../proto/generated.ts";
 
-/** A measurement with a larger error, as after a stall of either side, does not replace the node's last one. */
+/**
+ * A clock offset that was measured with a larger error, as after a stall of the node or the leader, does not replace
+ * the node's last one.
+ */
 const ERROR_MS_MAX = CLOCK_SKEW_MS_MAX / 4;
 
-/** The votes are counted at most this often. */
+/** The clocks of all nodes are compared at most this often. */
 const COUNT_PERIOD_MS = 1_000;
 
 type Count = Omit<SwarmTime, "leaderMs">;

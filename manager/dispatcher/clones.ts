@@ -1,7 +1,10 @@
 import type { Clock } from "../../lib/clock.ts";
 import { CLONE_RETRY_MS } from "../../model/clones.ts";
 
-/** A clone is forgotten after this long without a registration attempt. */
+/**
+ * A clone (another machine that runs with a copy of a node's state) is forgotten after this long without a registration
+ * attempt.
+ */
 export const CLONE_MEMORY_MS = 3 * CLONE_RETRY_MS;
 
 /** How many clones of one node are reported at a time. */

@@ -88,7 +88,10 @@ export class Dispatcher implements DispatcherApi {
   readonly #assignmentTurns: Turns;
   readonly #reportTurns: Turns;
   readonly #lull: Lull;
-  /** The paths that nodes report on; undefined after a change. */
+  /**
+   * The host paths of bind mounts that nodes are asked to report on. Cached; undefined after a service has changed
+   * them.
+   */
   #bindSources: readonly string[] | undefined;
   #stopped = false;
 
@@ -152,7 +155,10 @@ export class Dispatcher implements DispatcherApi {
     }
   }
 
-  /** See `EvictNodesRequest`; takes ids. Returns the ids of the nodes that it concerned. */
+  /**
+   * Evicts the nodes with these ids, so that their tasks are replaced now. Without ids, lifts the eviction rate limit
+   * instead. Returns the ids of the affected nodes.
+   */
   async evict(nodeIds: readonly string[], call: Call): Promise<readonly string[]> {
     if (nodeIds.length === 0) return this.health.liftRateLimit();
     for (const nodeId of nodeIds) await this.health.evict(nodeId, call);

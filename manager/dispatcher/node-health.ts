@@ -82,7 +82,10 @@ interface Writing {
 export interface Presence {
   isConnected(nodeId: string): boolean;
   isQueued(): boolean;
-  /** See `DispatcherOptions.isColdStart`. @default false */
+  /**
+   * Whether this manager has known no other leader since it started, as after a power cut of all machines.
+   * @default false
+   */
   readonly isColdStart?: boolean | undefined;
 }
 
@@ -111,7 +114,10 @@ function isUp(node: Node | undefined): boolean {
   return hasRegistered(node) && !isLost(node);
 }
 
-/** Whether tasks with data may still wait for the node. Only such nodes are marked as booting, which spares writes. */
+/**
+ * Whether tasks may still wait for the node because it has their data. After a cold start, only such nodes are marked
+ * as possibly booting, which spares writes.
+ */
 function hasAwaitedData(view: StoreView, node: Node): boolean {
   const [cluster] = view.cluster.all();
   const countedMs = node.status?.absence?.countedMs ?? Infinity;
@@ -142,7 +148,7 @@ export class NodeHealth implements Controller {
   #ownGraces: readonly number[] | undefined;
   /** The pending tick, and the awake time up to which absences have been counted. */
   #tick: { readonly cancel: Cancel; countedAt: number } | undefined;
-  /** See `Circumstances.nodes`. */
+  /** The number of nodes that have registered and are not down. */
   #nodesUp = 0;
   #ticksUnjudged = 0;
   #isStopped = false;
@@ -194,8 +200,9 @@ export class NodeHealth implements Controller {
   }
 
   /**
-   * The node was refused a session, for the reason in `message`. It evidently runs, and so do its tasks, which it cannot be told
-   * to stop. So each attempt restarts its absence, and its tasks are not replaced unless a user evicts it.
+   * The node was refused a session, for the reason in `message`. It evidently runs, and so do its tasks, which it
+   * cannot be told to stop. So each attempt restarts the count of how long it has been absent, and its tasks are not
+   * replaced unless a user evicts it.
    */
   refused(nodeId: string, message: string): void {
     const node = this.#modules.store.view.node.get(nodeId);
@@ -238,7 +245,7 @@ export class NodeHealth implements Controller {
     if (isOver && !this.#presence.isConnected(nodeId)) this.disconnected(nodeId);
   }
 
-  /** See {@link Absences.suspects}. */
+  /** The absent nodes to ask the other managers about. See {@link Absences.suspects}. */
   suspects(isFull: boolean): readonly string[] {
     return this.#absences.size === 0 ? [] : this.#absences.suspects(isFull, this.#circumstances());
   }
@@ -287,7 +294,8 @@ export class NodeHealth implements Controller {
   }
 
   async #register(nodeId: string, reported: NodeDescription, addr: string): Promise<void> {
-    // What is being written is not in the store yet. Wait for it, so that the update below replaces it.
+    // A decision or an earlier registration of this node may be in flight, and not in the store yet. Wait for it, so
+    // that the update below replaces it.
     const judged = this.#writing?.nodeIds.has(nodeId) ? this.#writing.done : undefined;
     const earlier = this.#registering.get(nodeId);
     if (judged || earlier) await Promise.allSettled([judged, earlier]);
@@ -352,7 +360,7 @@ export class NodeHealth implements Controller {
     this.#tick = { cancel, countedAt: awakeTime(clock) };
   }
 
-  /** Advances the clocks by the time since the last call, excluding any stall. */
+  /** Adds the time since the last call to all absences, excluding any time for which this process was stalled. */
   #countTime(): void {
     const tick = this.#tick;
     if (!tick) return;

@@ -23,7 +23,7 @@ export interface DispatcherModules extends WithStore {
   readonly meter?: LoadMeter;
   /** Takes the digest of a node's volumes from each of its heartbeats. @default it is ignored */
   readonly onVolumes?: (nodeId: string, digest: string, generations: string) => void;
-  /** Called when a node is refused because of its release. @default nothing */
+  /** Called when a node is refused because it runs an unsupported release of Skep. @default nothing */
   readonly onUnsupported?: (nodeId: string) => Promise<unknown>;
 }
 

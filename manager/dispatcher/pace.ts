@@ -13,8 +13,8 @@ const HEARTBEAT_GROUP_MS = 500;
 const MESSAGE_INTERVAL_MS = 4;
 const BURST_MS = 1_000;
 /**
- * The longest wait for a turn to send: one round of 5,000 nodes. A shorter limit would give each node more turns, and
- * the leader more messages per task.
+ * The longest wait for a turn to send: the time in which 5,000 nodes get one turn each. A shorter limit would give each
+ * node more turns, and the leader more messages per task.
  */
 const WAIT_MAX_MS = 20_000;
 const LULL_MS = 200;
@@ -34,7 +34,10 @@ export function heartbeatPeriodMs(setMs: number, nodes: number): number {
   return Math.max(setMs, Math.min(HEARTBEAT_PERIOD_MAX_MS, nodes * HEARTBEAT_MS_PER_NODE));
 }
 
-/** The delay until a node's next heartbeat: its period, shortened to meet a group if that keeps it above `setMs`. */
+/**
+ * The delay until a node's next heartbeat: its period, shortened so that it arrives together with those of other nodes
+ * (see `HEARTBEAT_GROUP_MS`), but never below `setMs`, the configured period.
+ */
 export function heartbeatDelayMs(setMs: number, periodMs: number, nowMs: number): number {
   return Math.max(setMs, periodMs - ((nowMs + periodMs) % HEARTBEAT_GROUP_MS));
 }

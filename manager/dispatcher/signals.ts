@@ -2,12 +2,15 @@ import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import { addTo, deleteFrom } from "../../lib/multimap.ts";
 
 /**
- * Maximum number of names collected between two calls of {@link GroupWakeup.take}. Beyond that, the wakeup rings for
- * everything.
+ * Maximum number of names (ids of what has changed) collected between two calls of {@link GroupWakeup.take}. Beyond
+ * that, the waiter is told that anything may have changed.
  */
 const NAMES_MAX = 1_000;
 
-/** A wakeup that remembers what it rang for. It leaves its group when disposed. */
+/**
+ * An event that remembers the names for which it was set ("rang"), so that its waiter need only check those. It
+ * unsubscribes when disposed.
+ */
 export class GroupWakeup extends AutoResetEvent implements Disposable {
   readonly #leave: (wakeup: GroupWakeup) => void;
   #named = new Set<string>();

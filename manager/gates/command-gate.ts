@@ -29,8 +29,8 @@ function newestCurrent(service: Service, view: StoreView): Task | undefined {
 }
 
 /**
- * Runs the command of a service's gate in its newest task with the current specification, as the task's user. The gate
- * is open if it succeeds.
+ * Runs the command of a service's gate in its newest task with the current specification, as the task's user. A gate is
+ * a check that an update must pass to continue; it is open if the command succeeds.
  */
 export async function judgeCommand(
   service: Service,

@@ -1,6 +1,9 @@
 import { GateReportVerdict, type GateReport } from "../../proto/generated.ts";
 
-/** The result of a gate. `reason` is phrased to follow "because"; empty when the gate is open. */
+/**
+ * The result of a gate: a command or metric check that an update must pass to continue. `reason` is phrased to follow
+ * "because"; empty when the gate is open.
+ */
 export type GateResult = Pick<GateReport, "verdict" | "reason">;
 
 export const OPEN: GateResult = { verdict: GateReportVerdict.OPEN, reason: "" };

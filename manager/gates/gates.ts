@@ -17,7 +17,10 @@ import { judgeMetric } from "./metric-gate.ts";
 
 export const GATES_PAUSE_MS = 10_000;
 
-/** Maximum number of releases whose gates are checked concurrently. The others wait. */
+/**
+ * Maximum number of releases (updates of a service) whose gates are checked concurrently. The others wait. A gate is a
+ * command or metric check that a release must pass to continue.
+ */
 const GATES_AT_ONCE_MAX = 20;
 
 export interface GateModules extends CommandGateModules, IsolationModules {

@@ -69,7 +69,10 @@ export const knownManagers: Check = (facts) => {
   return { well: "", findings: [finding] };
 };
 
-/** Checks that the managers serve the port of `swarm access open`. */
+/**
+ * Checks that the managers serve the access port, on which users reach the API and the dashboard after
+ * `swarm access open`.
+ */
 export const accessPort: Check = (facts) => {
   const findings = (facts.managers ?? []).flatMap(({ NodeID, Report }): KnownFinding[] => {
     if (!Report?.AccessPortError) return [];

@@ -31,8 +31,8 @@ const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
 
 const LIST = "swarm backup ls";
 /**
- * The advice for a backup that exceeds the limits of the default schedule. A schedule that a user has set may pause for
- * longer, and take more of the disk.
+ * The command to advise for a backup that exceeds the limits of the default schedule. A schedule that a user has set
+ * may pause a replica for longer, and take more of the disk.
  */
 const SET_SCHEDULE = `swarm update --backup-schedule '${DEFAULTS.backupSchedule}' --backup-pause-limit 5m`;
 const OPERATIONS = "swarm backup operations";
@@ -40,7 +40,10 @@ const OPERATIONS = "swarm backup operations";
 /** A step of a data operation is reported as slow when it has lasted this long. */
 const SLOW_STEP_MS = 60_000;
 
-/** The service's own backup schedule, or else the swarm's if that makes backup sets under this service's name. */
+/**
+ * The service's own backup schedule, or else the swarm's if that makes backups under this service's name. A volume that
+ * several services share may be saved under another one's name.
+ */
 function scheduleOf(service: Service): Schedule | undefined {
   const { Labels } = service.Spec;
   const cron = Labels?.["skep.backup.schedule"];
@@ -116,8 +119,8 @@ function findingsOf(
   const { BackupDamage: damage } = service;
   const name = serviceName(service);
   const schedule = scheduleOf(service);
-  // A lost backup is reported only while the service has a schedule: a user who has ended it may delete its backups
-  // too.
+  // A lost backup is reported only while the service has a schedule: a user who has removed the schedule may delete the
+  // backups too.
   const isGone =
     isBackedUp(service) && isLastBackupLost(service, facts.nodes, facts.offsiteContents);
   const last =

@@ -69,8 +69,8 @@ export function causesAmong(
     return codes.flatMap((code) => all.filter(({ Code }) => Code === code))[0];
   }
   /**
-   * The finding that keeps a node from taking tasks, such as a full disk or a failed engine. The last one is preferred,
-   * because it is the node's own report.
+   * The finding that keeps a node from taking tasks, such as a full disk or a failed engine. Of several, the last is
+   * preferred, because it is the node's own report.
    */
   function blockerOn(nodeId: string | undefined): Finding | undefined {
     return ((nodeId && about.get(nodeId)) || []).findLast(
@@ -161,7 +161,8 @@ export function causesAmong(
     const first = firstRejection.get(finding);
     if (first !== finding) return first;
     const lacking = found(finding.Subject.ID, ["image-missing", "image-unreachable"]);
-    // At the level of a note, that finding is about the previous spec's image, and so explains nothing.
+    // If the finding about the image is only a note, it concerns the image of the previous spec, and so explains
+    // nothing.
     return lacking?.Level === "note" ? undefined : lacking;
   }
 

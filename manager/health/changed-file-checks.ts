@@ -64,7 +64,10 @@ export const writtenFiles: Check = ({ services = [], nodes = [], tasks = [] }) =
   return { well: "", findings };
 };
 
-/** Finds services whose node has set aside one version of a changed file, so that their tasks continue with another. */
+/**
+ * Finds services for which a node had two versions of a mounted file that tasks have written to. The node has set one
+ * version aside, so the tasks continue with the other.
+ */
 export const setAsideFiles: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks.filter(({ Status }) => Status.State === "running"));
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));

@@ -35,7 +35,7 @@ export function on(facts: Facts, { ID, Name }: Subject, command: string): string
 }
 
 /**
- * The next step to advise if each copy has data that the other lacks. Choosing either discards data, so the commands
- * for that appear only in the evidence.
+ * The next step to advise if two copies of a volume each have data that the other lacks. Choosing either discards data,
+ * so the commands for that appear only in the finding's evidence.
  */
 export const COMPARE_COPIES = "swarm volume ls -o wide";

@@ -1,4 +1,7 @@
-/** The findings derived from volume records: one for each volume that needs a user's attention. */
+/**
+ * The findings derived from the swarm's records of local volumes: one for each volume that needs a user's attention. A
+ * "copy" is the volume of that name on one node.
+ */
 import { isBackedUp } from "../../contract/views/backups.ts";
 import { userName } from "../../contract/views/inventory.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
@@ -112,7 +115,10 @@ function lastUseMs({ LastUsedAt, ChangedAt }: NodeVolume): number {
   return Date.parse(LastUsedAt ?? "") || Date.parse(ChangedAt ?? "") || 0;
 }
 
-/** Names the superseded copies that a replica could go back to; empty if there are none. */
+/**
+ * Names the superseded copies (moved, replaced, or not chosen by a user) that a replica could go back to; empty if
+ * there are none.
+ */
 function olderCopies(all: readonly NodeVolume[], { nowMs, nodes = [] }: Facts): string {
   const older = all
     .filter(({ State, NodeID }) => State === "superseded" && nodes.some(({ ID }) => ID === NodeID))

@@ -39,7 +39,10 @@ function copyCommand({ offsite }: Facts, { IsSet }: OffsiteContents): string {
   return offsite ? command : `ask an admin to run: ${command}`;
 }
 
-/** Why no off-site set has the latest backup of the service; undefined if one has, or if another finding says so. */
+/**
+ * Why the service's latest backup has no off-site copy; undefined if it has one, or if another finding reports the
+ * failure.
+ */
 function backupLoss(service: Service, facts: Facts, contents: OffsiteContents): Loss | undefined {
   const { LastSuccessAt } = service.BackupStatus ?? {};
   if (LastSuccessAt === undefined)

@@ -7,7 +7,10 @@ import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
-/** A drill is overdue when it has been due for as long as one attempt may take. */
+/**
+ * A restore drill tests a backup by restoring it into temporary volumes and running the service's check on them. It is
+ * overdue when it has been due for as long as one attempt may take.
+ */
 const GRACE_MS = 12 * 3_600_000;
 
 function findingsOf(service: Service, facts: Facts): readonly KnownFinding[] {

@@ -19,20 +19,26 @@ export interface Facts {
   readonly managers?: readonly Manager[] | undefined;
   readonly nodes?: readonly Node[] | undefined;
   readonly times?: readonly NodeTimes[] | undefined;
-  /** With their status. */
+  /** The services, including their `ServiceStatus`. */
   readonly services?: readonly Service[] | undefined;
   /** At least the tasks of the slots that need attention. */
   readonly tasks?: readonly Task[] | undefined;
-  /** The services that run on the nodes with conditions. */
+  /** The service and node of the tasks on nodes that report a condition, such as a full disk. */
   readonly placements?: readonly Pick<Task, "NodeID" | "ServiceID">[] | undefined;
-  /** Where the services run that have a database server on the same source as another. */
+  /**
+   * The service and node of each task of the services whose database server has the same volume or directory as
+   * another's.
+   */
   readonly databasePlacements?: Facts["placements"];
   /** Of the nodes that cannot encrypt, the IDs of those with a task on an overlay that has the option `encrypted`. */
   readonly nodesOnEncrypted?: readonly string[] | undefined;
   readonly addressUsage?: AddressUsage | undefined;
-  /** The copies of the volumes that need attention. Undefined also without records, and for a role that may not list volumes. */
+  /**
+   * The copies, one for each node, of the volumes that need attention. Also undefined if the swarm has no volume
+   * records, and for a role that may not list volumes.
+   */
   readonly volumes?: readonly NodeVolume[] | undefined;
-  /** Undefined also for a role that may not list images. */
+  /** The images that services need and no registry has. Also undefined for a role that may not list images. */
   readonly keptImages?: readonly KeptImage[] | undefined;
   /** Backups, restores, recoveries and moves. Undefined also for a role that may not list volumes. */
   readonly operations?: readonly DataOperation[] | undefined;

@@ -7,7 +7,7 @@ import type { Facts } from "./facts.ts";
 function findingOf(facts: Facts, nodeId: string, fault: LoopFault): KnownFinding {
   const { Loop, Kind, ID, Since, Times, Error: error = "an admin can see the error" } = fault;
   if (Loop === RELOCATION_LOOP) {
-    // Only admins of the whole swarm are told the ID.
+    // Only admins of the whole swarm are told the ID of the node that may still have the backups.
     const Subject = ID ? aboutNode(facts, ID) : CLUSTER;
     const Cause = `${ID ? `node ${Subject.Name}` : "a node"} may still have readable backups of a service that it cannot run`;
     const Next = "swarm backup ls";

@@ -128,7 +128,8 @@ export const dockerEngine: Check = (facts) => {
   if (Version !== "") return { well: `engine ${Version}`, findings: [] };
   // In a swarm, the node's conditions say more.
   if (!Required || facts.host?.Conditions?.some(({ Type }) => Type === "Runtime")) return undefined;
-  // Notifications wait for the condition, which distinguishes a stopped engine from a hung one.
+  // When the checks run for notifications, wait for the node's condition instead, which distinguishes a stopped engine
+  // from a hung one.
   if (facts.isReadElsewhere) return undefined;
   const finding: KnownFinding = {
     Code: "engine-down",
@@ -175,7 +176,10 @@ export const dataTools: Check = (facts) => {
   return { well: "", findings: [finding] };
 };
 
-/** Reports the facts that could not be read. An outvoted manager refuses all reads, and has its own finding. */
+/**
+ * Reports the facts that could not be read. An outvoted manager, whose state differs from that of the majority, refuses
+ * all reads, and has its own finding.
+ */
 export const answers: Check = (facts) => ({
   well: "",
   findings: Object.entries(isOutvoted(facts) ? {} : facts.failures).map(([what, Evidence]) => ({

@@ -47,7 +47,8 @@ function areLinked(a: Manager, b: Manager): boolean {
 /** How many of the managers in `up` may fail, in the worst case, while one of the rest still reaches a quorum. */
 function spareAmong(up: readonly Manager[], needed: number): number {
   const reach = up.map((one) => up.filter((other) => areLinked(one, other)).length);
-  // A lower bound. The worst failures take the best connected managers, and the next one loses a link with each.
+  // A lower bound: assume that the best connected managers fail first, and that each failure also costs the best
+  // connected survivor one link.
   const best = reach.toSorted((a, b) => b - a);
   const survives = (count: number, failed: number): boolean => count - failed >= needed;
   return best.filter(survives).length - 1;
@@ -174,7 +175,10 @@ export const ports: Check = (facts) => {
   };
 };
 
-/** The nodes that may be blamed for a missing connection. A dead node stays ready until a leader has noticed its silence. */
+/**
+ * The nodes that are known to run, and so may be reported as unable to reach a manager. The state `ready` is not
+ * enough: a dead node stays ready until a leader has noticed its silence.
+ */
 function runningNodes(facts: Facts): readonly Node[] {
   const { managers = [], nodes = [] } = facts;
   if (isUnled(facts)) return [];
@@ -343,7 +347,10 @@ export const clocks: Check = (facts) => {
   return { well: skewed.length > 0 ? "" : ofAnswering("clocks", managers), findings };
 };
 
-/** Warns if replicas may start empty although nobody has chosen that, because the managers' defaults differ. */
+/**
+ * Warns if replicas may start empty although nobody has chosen that, because managers of different versions have
+ * different default volume policies.
+ */
 function unreliableDefault({ swarm }: Facts): readonly KnownFinding[] {
   const isSet = swarm.Cluster?.Spec.Labels?.[VOLUME_POLICY_LABEL] !== undefined;
   if (isSet || swarm.VolumePolicy !== "start-empty") return [];

@@ -38,7 +38,7 @@ export const overlays: Check = (facts) => {
     }));
   // Nodes probe each other only on overlays that are in use.
   const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
-  // Nor do they probe a node that cannot encrypt.
+  // Nodes do not probe a node that is cut off because it cannot encrypt.
   const isCut = ready.some((node) => isCutOff(node, facts));
   return { well: isInUse && !isCut && reported.length === 0 ? "overlays" : "", findings };
 };
@@ -50,7 +50,7 @@ export const addresses: Check = ({ addressUsage }) =>
     findings: scarcities(addressUsage),
   };
 
-/** Finds services that run without an address which others may be configured with. */
+/** Finds services that lack a fixed address which their label requests. Clients may be configured with that address. */
 export const fixedAddresses: Check = ({ services = [] }) => ({
   well: "",
   findings: services.flatMap(({ ID, Spec: { Name = "", Labels }, Endpoint }) => {

@@ -110,7 +110,8 @@ export const certificates: Check = (facts) => {
 function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
   const { services = [], volumes = [] } = facts;
   const waits = services.flatMap(({ ServiceStatus: { Waits = [] } = {} }) =>
-    // If the list of waits was truncated, it may omit this node, so all of it counts.
+    // The list of a service's waiting replicas has a maximum length. If it was truncated, it may omit this node, so
+    // count all of its entries.
     Waits.filter(({ NodeID }) => NodeID === ID || Waits.length >= SLOTS_SHOWN_MAX),
   );
   // Also count the volumes of replicas without a task, such as an ended job or a stopped service, which do not wait
@@ -190,7 +191,10 @@ function neverConnected({ ID, CreatedAt, Spec }: Node, nowMs: number): KnownFind
   };
 }
 
-/** A node is declared down long before this, so a longer time in another state may be a step of the clock. */
+/**
+ * An absent node is declared down long before this. If it seems to have been in another state for longer, the clock may
+ * have jumped.
+ */
 const UNDECIDED_MS_MAX = 86_400_000;
 
 /** How long a node has been in `state`: `for 5 minutes`. */

@@ -2,7 +2,7 @@ import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
 
-/** Lists the services of teams that their operators could not create. */
+/** Lists the services of teams that have settings which the team's operators (a role below admin) may not set. */
 export const beyondOperators: Check = ({ exceptions = [] }) => {
   const findings = exceptions.map(({ ID, Name, Team, Settings }): KnownFinding => ({
     Code: "service-needs-admin",

@@ -3,7 +3,7 @@ import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, type Check } from "./check.ts";
 
-/** Finds the nodes on which the proxy and another program want the same port. */
+/** Finds the nodes on which the swarm's HTTPS proxy and another program want the same port. */
 export const proxyPorts: Check = (facts) => ({
   well: "",
   findings: (facts.proxy?.PortClashes ?? []).map(({ NodeID, Text, Next }) => ({

@@ -67,7 +67,7 @@ interface Examined {
   readonly needed: ReadonlySet<string>;
   /** Its sites that are down for lack of a ready task. */
   readonly downSites: readonly Site[];
-  /** The latest release of its stack, and the services of that stack. */
+  /** The latest release (deployment or rollback) of its stack, and the services of that stack. */
   readonly release: StackRelease | undefined;
   readonly siblings: readonly Service[];
   readonly now: number;
@@ -202,8 +202,8 @@ function held({ service, name, slots, names }: Examined): Found | undefined {
 }
 
 /**
- * Reports a drain, update or failover that the stop rule delays to protect data or availability. The task's reason
- * includes a command, if one helps.
+ * Reports a drain, update or failover that the stop rule (model/stop-rule.ts) delays to protect data or availability.
+ * The task's reason includes a command, if one helps.
  */
 function ruled({ name, word, slots }: Examined): Found | undefined {
   const task = slots
@@ -305,7 +305,7 @@ function failingSidecar({ name, slots, down }: Examined): Found | undefined {
   return undefined;
 }
 
-/** A service that was meant to keep running, and has exited with 0. Its restart policy leaves it so. */
+/** A service that was meant to keep running, and has exited with 0. Its restart policy does not start it again. */
 function exited({ service, name, word, slots, now, needed }: Examined): Found | undefined {
   if (completedOf(service) === 0) return undefined;
   const entrance = entranceOf(service.Spec);
@@ -454,7 +454,7 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
   const isPlanned = isUpdating(service) || service.Spec.Mode?.Global;
   const isStart = isPlanned && !isDown ? isPlannedStart : isFirstStart;
   const starts = slots.filter((slot) => isStart(slot, now)).length;
-  // Only some slots of a large service are listed.
+  // Only up to `SLOTS_SHOWN_MAX` slots of a service are listed, so no more starts than that can be counted.
   const isStarting = starts > 0 && starts >= Math.min(DesiredTasks - RunningTasks, SLOTS_SHOWN_MAX);
   const missing = waits ?? (failure || isOneOff ? undefined : short(examined, isStarting));
   const Subject = aboutService(service);

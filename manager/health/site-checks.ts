@@ -2,7 +2,10 @@ import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Check } from "./check.ts";
 
-/** Finds the sites that the proxy does not serve, or may soon stop serving. A service gets one finding of each kind. */
+/**
+ * Finds the sites (domains, or paths of one) that the proxy does not serve, or may soon stop serving. A service gets
+ * one finding of each kind.
+ */
 export const sites: Check = ({ sites: all = [] }) => {
   const findings = new Map<string, KnownFinding>();
   for (const { URL, ServiceID, ServiceName, State, Problem } of all) {

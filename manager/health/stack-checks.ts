@@ -121,7 +121,10 @@ export const unfinishedRequests: Check = ({ services = [] }) => {
 
 const isCompose = ({ Spec }: Service): boolean => isInComposeMode(Spec);
 
-/** The running services with those in Compose mode first, by name, and their pairs of database servers on one source. */
+/**
+ * The running services by name, those in Compose mode (deployed with `swarm up`) first, and the pairs of them that run
+ * a database server on the same volume or directory.
+ */
 function serverPairs(services: readonly Service[]): {
   readonly named: ReadonlyMap<string, Service>;
   readonly pairs: readonly SecondServer[];
@@ -136,14 +139,17 @@ function serverPairs(services: readonly Service[]): {
   };
 }
 
-/** The IDs of the services for `Facts.databasePlacements`. */
+/**
+ * The IDs of the services that have a database server on the same volume or directory as another.
+ * `Facts.databasePlacements` says where they run.
+ */
 export function pairedDatabases(services: readonly Service[]): readonly string[] {
   const { named, pairs } = serverPairs(services);
   const names = new Set(pairs.flatMap(({ service, other }) => [service, other]));
   return [...names].map((name) => named.get(name)!.ID);
 }
 
-/** Two servers of a database on one directory, even if a user has agreed to that. */
+/** Finds two servers of a database on one directory, even if a user has agreed to that. */
 export const duplicateDatabaseServers: Check = (facts) => {
   const { named, pairs: all } = serverPairs(facts.services ?? []);
   const servers = [...named.values()];

@@ -18,7 +18,10 @@ import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { copyFindings, joiningAdvice } from "./copy-findings.ts";
 
-/** Without volume records, only a running task's label shows that it has left its volumes. */
+/**
+ * The fallback if the swarm has no volume records: only a label on a running task then shows that it has left its
+ * volumes on another node.
+ */
 function leftVolumes(service: Service, tasks: readonly Task[]): KnownFinding | undefined {
   const away = tasks.filter((task) => volumesLeftOn(task) !== "");
   const [first] = away;
@@ -126,7 +129,7 @@ export const volumes: Check = (facts) => {
     ? copyFindings(facts.volumes, facts)
     : services.flatMap((service) => leftVolumes(service, byService.get(service.ID) ?? []) ?? []);
   const named = new Set(found.map(({ Subject }) => Subject.ID));
-  // A manager without a leader does not report the policy.
+  // A manager without a leader does not report the volume policy, so only an explicit `start-empty` counts.
   const mayLeave = swarm.VolumePolicy === "start-empty";
   // A one-off run never starts elsewhere.
   const notes = (nodes.length > 1 ? services : [])

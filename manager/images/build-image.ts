@@ -22,9 +22,9 @@ function builderRank(node: Node): number {
 }
 
 /**
- * One of the labelled nodes, which may be drained, or of the active ones if none is labelled. It has the architecture of the
- * build, or else the most common one, and BuildKit if one of those has. It is always the same while it is there, also for a
- * build that needs no BuildKit, because it has the cache and the images of earlier builds.
+ * Chooses the node for a build: one with the builder label, which may be drained, or an active one if none is labelled.
+ * It prefers the architecture of the build, or else the most common one, and then BuildKit. The choice is stable, also
+ * for a build that needs no BuildKit, because that node has the cache and the images of earlier builds.
  */
 export function builderAmong(all: readonly Node[], options: readonly string[]): Node {
   const labelled = all.filter(({ spec }) => spec?.annotations?.labels[BUILDER_LABEL] === "true");
@@ -53,7 +53,9 @@ export function builderAmong(all: readonly Node[], options: readonly string[]): 
   );
 }
 
-/** Ends with the step `pushed`, like the upload of a build. */
+/**
+ * Runs the build. Its last progress report is the step `pushed`, as when a client uploads an image that it has built.
+ */
 export async function buildImage(
   buildImage: BuildImageWork,
   modules: WithNodes & { readonly images: ImageCopies },
@@ -68,7 +70,8 @@ export async function buildImage(
   for await (const output of modules.nodes.outputs(end, signal, inputs))
     if (output.kind === "stdout") await client.send(output);
     else if (output.kind === "inventory") [reported] = output.inventory.images;
-  // The node reports the image, because another command may have moved the name by now.
+  // The node reports the built image itself. A lookup by name could find another, since another command may have moved
+  // the name by now.
   if (!reported)
     throw new SwarmError("not-found", `${hostnameOf(node)} does not have ${name} after the build`);
   const image = withCommonId({ ...reported, nodeId: node.id }, "");

@@ -11,7 +11,10 @@ export function isRunnableOn({ os, architecture }: NodeImage, node: Node): boole
   );
 }
 
-/** A node's image under the id that is the same on all nodes. It keeps its engine's id if `reference` pins that id. */
+/**
+ * A node's image under the id that is the same on all nodes: the digest of its configuration. With containerd's image
+ * store, the engine has another id, which stays if `reference` pins it.
+ */
 export function withCommonId(image: NodeImage, reference: string): NodeImage {
   const { id, configId } = image;
   const pinned = pinnedId(reference);
@@ -20,8 +23,9 @@ export function withCommonId(image: NodeImage, reference: string): NodeImage {
 }
 
 /**
- * The replicated image that `reference` refers to. Its copies do not match the reference: they get neither the original's tag
- * nor its manifest digest. For a tag, this is the image that had the tag last.
+ * The record of the image that `reference` refers to, among those that the swarm replicates between nodes because no
+ * registry has them. Its copies do not match the reference: they get neither the original's tag nor its manifest
+ * digest. For a tag, this is the image that had the tag last.
  */
 export function keptFor(reference: string, all: Iterable<KeptImage>): KeptImage | undefined {
   const pinned = pinnedId(reference);
@@ -43,9 +47,10 @@ export function lastTagged(copies: readonly NodeImage[]): NodeImage | undefined 
 }
 
 /**
- * The copies that may be used for `reference`. An id is verified by the receiver, so any node may send it. Only a
- * registry could verify its digest, so that is accepted only from nodes that pass `isTrusted`. A tag refers to the
- * image that was tagged last, according to a trusted node if one has it.
+ * The copies that may be used for `reference`. If it pins an image id, any node may send the image, because the
+ * receiver verifies the id. Only a registry could verify a manifest digest, so such an image is accepted only from
+ * nodes that pass `isTrusted`. A tag refers to the image that was tagged last, according to a trusted node if one has
+ * it.
  */
 export function sourcesOf(
   reference: string,

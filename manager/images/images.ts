@@ -46,7 +46,9 @@ const ATTEMPTS_MAX = 3;
 
 type Delivery = Pick<Transfer, "subject" | "receiver" | "onSent">;
 
-/** Gives some node an image that none has, from outside the swarm. Undefined if there is no such place. */
+/**
+ * Restores an image that no node has onto some node, from outside the swarm. Undefined if it cannot be had from there.
+ */
 type Restore = (kept: KeptImage, signal: AbortSignal) => Promise<NodeImage | undefined>;
 
 interface Load {
@@ -79,7 +81,10 @@ export class ImageCopies {
     this.#restore = restore;
   }
 
-  /** The images of all nodes, or their copies of one. Replicated copies are found even if the newest image lost the name. */
+  /**
+   * The images of all nodes, or with a `reference` their copies of that image. Copies that the swarm has replicated
+   * lack the original's tag, but are found even if no node has the newest image under that name any more.
+   */
   async list(reference: string, signal: AbortSignal): Promise<Inventory> {
     const { store } = this.#modules;
     const found = await listImages(this.#modules, reference, engineNodes(store.view), signal);
@@ -121,7 +126,8 @@ export class ImageCopies {
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
       log.warn({ nodeId, image: reference, reason: error.message }, "an image could not be copied");
-      // The search may find other sources. After it, the task fails with this reason.
+      // Without `search`, only cached locations were tried, and a request with it may find other nodes. If that fails
+      // too, the task fails with this reason.
       if (!search) return "";
       const text = `image ${reference} could not be copied from another node: ${error.message}`;
       throw new SwarmError("not-found", text, { cause: error });
@@ -165,7 +171,7 @@ export class ImageCopies {
     await this.#copy(sources, nodeId, work, { signal, report: () => {} });
   }
 
-  /** The nodes that can take an image which none has, the best first. */
+  /** The nodes that can take an image which no node has yet, the best first. */
   targetNodesFor(image: NodeImage): readonly Node[] {
     return targetsFor(image, engineNodes(this.#modules.store.view), { images: [], unasked: [] });
   }
@@ -180,7 +186,10 @@ export class ImageCopies {
     return this.#inTurn(nodeId, () => this.#load(nodeId, work, archive, waiter), waiter.signal);
   }
 
-  /** Makes a node tag one of its images as a copy, which it keeps while the swarm needs it. */
+  /**
+   * Makes a node give one of its images the tag that Skep gives to replicated images (`NAME:skep-HEX`), so that it
+   * keeps the image while the swarm needs it.
+   */
   async tagOwn(reference: string, image: NodeImage, signal: AbortSignal): Promise<void> {
     const work = { ...copyWork(reference), image, isBuilt: true };
     const gone = (): never => {
@@ -189,7 +198,10 @@ export class ImageCopies {
     await this.#load(image.nodeId, work, gone, { signal, report: () => {} });
   }
 
-  /** See `PushImageWork`. Returns the image as the nodes have it. The upload of a `team` gets no layer of another team's image. */
+  /**
+   * Gives an image, which the client uploads or some node has, to the nodes of the request. Returns the image as the
+   * nodes have it. The upload of a `team` may not reuse layers of another team's image.
+   */
   async push(request: PushImageWork, client: Client, team?: Team): Promise<NodeImage> {
     const name = nameIn(request.name);
     const copies = request.upload ? [] : (await this.list(request.name, client.signal)).images;
@@ -262,7 +274,10 @@ export class ImageCopies {
     );
   }
 
-  /** A team chooses the names in its references, so its images are found only by their ids. */
+  /**
+   * The records of replicated images that `reference` may match. A team chooses the names in its references, so images
+   * that a team has built match only references that pin an id.
+   */
   #recordsFor(reference: string): readonly KeptImage[] {
     const { view } = this.#modules.store;
     const teams = pinnedId(reference) ? [] : [...view.team.all()];
@@ -359,7 +374,8 @@ export class ImageCopies {
       typeof source === "function"
         ? await this.#feed(source, delivery, signal)
         : await this.#transfer(source, delivery, waiter);
-    // A copy keeps the id by which it was requested, if it has that id; an upload gets the common id.
+    // A copy from another node keeps the id by which it was requested, if it has that id. An upload gets the id that is
+    // the same on all nodes.
     const asked = work.image?.nodeId ? work.image.id : "";
     const own = make("NodeImage", { ...loaded, nodeId });
     const image = withCommonId(own, asked);

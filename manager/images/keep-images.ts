@@ -79,7 +79,8 @@ export class ImageReplicator {
     const controller: Controller = {
       kinds: ["service"],
       isolation: this.#isolation,
-      // Examined at once, because the next build may delete an image that has only its own name.
+      // A service's new image is examined at once: until it has Skep's own tag, the next build may take its only name
+      // and delete it.
       mark: (event) => {
         const task = event.kind === "service" ? event.object.spec?.task : undefined;
         if (imagesOf(task).some((image) => !this.#visits.has(image))) roundAtMs = 0;
@@ -123,7 +124,10 @@ export class ImageReplicator {
     }
   }
 
-  /** Returns the time until it is due again. */
+  /**
+   * Finds the nodes that have the image, records them, and starts a copy if they are too few. Returns the time until
+   * the image is due again.
+   */
   async #examine(reference: string, serviceId: string, scope: Scope): Promise<number> {
     const { store } = this.#modules;
     const { signal } = scope;
@@ -136,7 +140,8 @@ export class ImageReplicator {
     }
     const { images } = found;
     const newest = lastTagged(images);
-    // A pull or build may be in progress, or its node may be coming back.
+    // No node has the image. A pull or build may be in progress, or its node may be coming back, so look again with a
+    // growing delay.
     if (!kept && !newest)
       return Math.min(OTHER_PERIOD_MS, 2 * (this.#visits.get(reference)?.waitMs ?? ROUND_MS));
     const targets =
@@ -178,7 +183,10 @@ export class ImageReplicator {
     );
   }
 
-  /** Tags the originals of a pinned image as copies; otherwise a build or a prune at the engine deletes them. */
+  /**
+   * Gives the originals of a pinned image the tag of replicated images (`NAME:skep-HEX`); otherwise a build or a prune
+   * at the engine deletes them.
+   */
   async #tag(reference: string, images: readonly NodeImage[], signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     const name = listedName(reference);
@@ -257,7 +265,8 @@ export class ImageReplicator {
         else if (kept) tx.remove("keptImage", kept);
       }, signal)
       .catch((error: unknown) => {
-        // Copies are made even while the leader's disk is full.
+        // Ignore a write that is refused for lack of space, so that images are copied even while the leader's disk is
+        // full.
         if (!isSwarmError(error, "exhausted")) throw error;
         log.debug({ err: error }, "the holders of an image could not be recorded");
       });

@@ -22,7 +22,10 @@ export function isFromRegistry(reference: string, { images }: Found): boolean {
   return images.some(({ digests }) => digests.some((digest) => digest.endsWith(pinned)));
 }
 
-/** The nodes to record: those that have the image, and then those that had it and do not answer. Recorded ones stay. */
+/**
+ * The nodes to record as having the image: those that have it, and then those that had it and do not answer. Nodes that
+ * are already recorded are preferred.
+ */
 export function holdersOf(kept: KeptImage | undefined, found: Found): readonly string[] {
   const recorded = kept?.nodeIds ?? [];
   const having = new Set(found.images.map(({ nodeId }) => nodeId));

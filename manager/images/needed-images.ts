@@ -5,7 +5,10 @@ import type { NodeImage, Service } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { imagesOf } from "../../model/containers.ts";
 
-/** Every node asks regularly, and decoding revisions is expensive. */
+/**
+ * Caches each service's images: every node regularly asks which of its images are unneeded, and decoding revisions is
+ * expensive.
+ */
 const known = new WeakMap<Service, readonly string[]>();
 
 /** The images of a service, and of what it can be rolled back to. */
@@ -21,7 +24,10 @@ function referencesIn(view: StoreView): readonly string[] {
   return [...references];
 }
 
-/** Whether `reference` may refer to the image. An unpinned name may refer to any copy in its repository. */
+/**
+ * Whether `reference` may refer to the image. An unpinned name may refer to any image that Skep has copied between
+ * nodes under that repository (`NAME:skep-HEX`).
+ */
 function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean {
   const copies = tags.filter(isCopyTag).map(splitTag);
   const ids = [id, configId, ...copies.map(([, tag]) => tag)]
@@ -37,7 +43,10 @@ function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean 
   );
 }
 
-/** The ids of those `images` that nothing in the swarm can need any more. A project's last build may have yet to be deployed. */
+/**
+ * The ids of those `images` that nothing in the swarm can need any more. A project's last build (`NAME:skep-built-HEX`)
+ * is never among them, since it may have yet to be deployed.
+ */
 export function unneededImages(view: StoreView, images: readonly NodeImage[]): readonly string[] {
   const references = referencesIn(view);
   return images

@@ -25,7 +25,10 @@ interface Copy {
   readonly nodeId: string;
 }
 
-/** The service's images, each for the nodes that run it only with other images. */
+/**
+ * The copies to make: each of the service's images, for the nodes that have tasks of the service but none with that
+ * image.
+ */
 function copiesFor(view: StoreView, serviceId: string): readonly Copy[] {
   const tasks = [...view.task.by("service", serviceId)].filter(isLive);
   return imagesOf(view.service.get(serviceId)?.spec?.task).flatMap((reference) => {

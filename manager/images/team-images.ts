@@ -10,7 +10,10 @@ import { UNKNOWN_ID } from "./uploads.ts";
 /** Ids that are remembered for a team, besides those of the images that the swarm keeps. */
 const TEAM_IMAGES_MAX = 2_000;
 
-/** A member's push, which moves only the team's own tag. Throws `denied` unless it is the upload of a build. */
+/**
+ * Restricts the push of a team member, so that it moves only the team's own tag. Throws `denied` unless it is the
+ * upload of a build.
+ */
 export function teamPush(team: Team, request: PushImageWork): PushImageWork {
   const { name, upload, toOneNode } = request;
   if (!upload || !toOneNode || nameIn(name) === "")
@@ -18,7 +21,8 @@ export function teamPush(team: Team, request: PushImageWork): PushImageWork {
       "denied",
       "only an admin may push an image to the nodes: deploy with --build instead, as in swarm up --build",
     );
-  // Knowing an id must not make an image the team's.
+  // Replace the id, so that the client must send the archive. Otherwise knowing the id of an image on a node would make
+  // it the team's.
   return { ...request, name: teamTag(team.id, name), upload: { ...upload, id: UNKNOWN_ID } };
 }
 

@@ -3,14 +3,14 @@ import { BoundedMap } from "../../lib/bounded-map.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { NodeImage } from "../../proto/generated.ts";
 
-/** No node has this image, so the client has to send its archive. */
+/** An id that no node has. An upload with it makes the client send its archive. */
 export const UNKNOWN_ID = `sha256:${"0".repeat(64)}`;
 
 const IDS_MAX = 1_000;
-/** How many archives stay in memory, and the largest. */
+/** How many archives stay in memory, and the maximum size of one. */
 const ARCHIVES_MAX = 4;
 export const ARCHIVE_BYTES_MAX = 8 << 20;
-/** What the smallest chunk counts, which bounds their number. */
+/** Each chunk counts as at least this many bytes, which bounds the number of chunks that are kept. */
 const CHUNK_COST_BYTES = 512;
 
 /** Yields the archive of an image without its lowest `knownLayers`. */
@@ -21,16 +21,19 @@ interface Recorded {
   readonly chunks: readonly Uint8Array[];
 }
 
-/** An index has one id for all its platforms. */
+/** The id alone is not enough: a multi-platform image has one id for all its platforms. */
 function keyOf({ id, os, architecture, layers }: NodeImage): string {
   return [id, os, architecture, ...layers].join();
 }
 
 /** It is only a cache: a new leader starts without it, and nodes verify what they receive. */
 export class Uploads {
-  /** The swarm's ids by those of clients' engines. They differ with containerd's store. */
+  /**
+   * The id of each uploaded image in the swarm, by its id in the client's engine. The two differ with containerd's
+   * image store.
+   */
   readonly #ids = new BoundedMap<string, string>(IDS_MAX);
-  /** By the swarm's id. */
+  /** The recorded uploads, by the image's id in the swarm. */
   readonly #archives = new BoundedMap<string, Recorded>(ARCHIVES_MAX);
 
   /** Lets `load` give a client's image to a node, under the id that it got last time. Returns the node's image. */
@@ -49,12 +52,13 @@ export class Uploads {
         if (bytes <= ARCHIVE_BYTES_MAX) chunks.push(new Uint8Array(chunk));
         yield chunk;
       }
-      // An image that fits as a whole is cheap to export.
+      // Keep only uploads that left out lower layers. If a whole image is this small, an engine can export it cheaply.
       if (knownLayers > 0 && bytes <= ARCHIVE_BYTES_MAX) recorded = { knownLayers, chunks };
     };
     const loaded = await load({ ...image, id: this.#ids.get(keyOf(image)) ?? image.id }, recording);
     if (image.id !== UNKNOWN_ID) this.#ids.set(keyOf(image), loaded.id);
-    // A team uploads again for each name of an image, and then sends no layer.
+    // Keep the upload with the most layers. A team uploads an image again for each of its names, and those uploads
+    // contain no layers.
     const before = this.#archives.get(loaded.id)?.knownLayers ?? Infinity;
     if (recorded && recorded.knownLayers < before) this.#archives.set(loaded.id, recorded);
     return loaded;

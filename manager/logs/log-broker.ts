@@ -166,7 +166,10 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     return {};
   }
 
-  /** The id of the proxy's service, if its output has to be read for the requests to the services' sites. */
+  /**
+   * The id of the service of the swarm's HTTPS proxy, if the reader also wants the HTTP requests to these services'
+   * sites (domains), which that proxy logs.
+   */
   #proxyFor({ withRequests }: SubscribeLogsRequest, ids: readonly string[]): string | undefined {
     const { view } = this.#modules.store;
     const isLogged = withRequests && ids.some((id) => view.service.get(id)?.spec?.https?.logs);
@@ -207,7 +210,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     const proxies = proxyId ? proxyNodes(view, proxyId, subscription.follow) : [];
     for (const nodeId of [...nodeIds, ...proxies]) this.#expect(subscription, nodeId);
     for (const taskId of unplaced) {
-      // A following reader gets the task's lines once it is placed.
+      // A reader with `follow` gets the task's lines once it is placed.
       if (!subscription.follow) subscription.reportMissing(`task ${taskId} has not been scheduled`);
     }
     subscription.seal();

@@ -1,4 +1,7 @@
-/** Picks the requests to some services' sites from the proxies' output, which has those of all teams. */
+/**
+ * Picks the HTTP requests to some services' sites (domains) from the output of the swarm's proxies, which has the
+ * requests of all teams.
+ */
 import { REQUESTS_CONTAINER } from "../../contract/sites/site-option.ts";
 import { loggerOf } from "../../model/sites.ts";
 import { make } from "../../proto/codec.ts";
@@ -24,7 +27,7 @@ function entryIn({ data }: LogMessage): Entry {
   }
 }
 
-/** A visitor chooses these, and a terminal shows them. */
+/** Percent-encodes all but printable ASCII, because a visitor chooses these values and a terminal shows them. */
 const printable = (text: string): string =>
   text.replaceAll(/[^!-~]+/g, (run) =>
     Buffer.from(run).toString("hex").toUpperCase().replaceAll(/../g, "%$&"),

@@ -13,7 +13,9 @@ import type {
 import type { WithStore } from "../store/controller.ts";
 import { LogPositions } from "./positions.ts";
 
-/** How long a node may be silent before a reader that does not follow continues without it. */
+/**
+ * How long a node may be silent before a reader without `follow` (as in `docker logs --follow`) continues without it.
+ */
 export const NODE_SILENCE_MS = 10_000;
 
 /** Bytes of log lines buffered for the reader before backpressure is applied to the nodes. */
@@ -45,7 +47,10 @@ export interface SubscriptionOptions {
   readonly id: string;
   readonly selector: LogSelector;
   readonly options: LogOptions;
-  /** Whether the node is asked only for the requests that its proxy has logged. */
+  /**
+   * Whether the node is asked only for the HTTP requests that the swarm's proxy has logged there, and for no lines of
+   * the selected tasks.
+   */
   readonly hasOnlyRequests: (nodeId: string) => boolean;
 }
 

@@ -99,7 +99,10 @@ export function mayAnswer(view: StoreView, nodeId: string): boolean {
   return state === NodeState.READY || state === NodeState.UNKNOWN;
 }
 
-/** The nodes to ask for the requests that proxies have logged. One that is down counts only if it went down with a proxy. */
+/**
+ * The nodes to ask for the HTTP requests that the swarm's proxies have logged. A node that is down counts only if a
+ * proxy was running on it.
+ */
 export function proxyNodes(view: StoreView, proxyId: string, follow: boolean): readonly string[] {
   const { nodeIds } = targetsOf(view, make("LogSelector", { serviceIds: [proxyId] }), follow);
   const serving = [...view.task.by("service", proxyId)].filter((task) =>

@@ -10,7 +10,7 @@ export interface Client {
   send(output: AccessOutput): Promise<void>;
   /** Reports progress on a step. Further reports on the same step are throttled. */
   readonly report: (progress: Fields<WorkProgress>) => void;
-  /** The step advances, although there is nothing to report. */
+  /** Called when a step makes progress that is not reported, so that it does not count as stalled. */
   readonly onActivity?: () => void;
 }
 

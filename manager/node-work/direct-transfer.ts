@@ -19,7 +19,10 @@ export interface Transfer {
   readonly onSent: (doneBytes: number) => void;
   /** Gets the sender's reports, such as warnings. @default they are dropped */
   readonly onProgress?: (progress: WorkProgress) => void;
-  /** Whether the client knows from an earlier run that the data goes directly. @default false */
+  /**
+   * Whether the client was already told, in an earlier run, that the data goes directly between the nodes.
+   * @default false
+   */
   readonly isRepeat?: boolean;
 }
 
@@ -28,7 +31,10 @@ type Modules = Pick<WithNodes, "store" | "nodes" | "random" | "log">;
 /** The nodes have no connection, so no data has been sent. */
 class NotConnected extends Error {}
 
-/** Opens the sessions of both nodes. Returns the receiver's inventory once both have succeeded. */
+/**
+ * Opens a session on each node, with a one-time grant that lets the sender connect to the receiver. Returns the
+ * receiver's inventory once both have succeeded.
+ */
 async function grant(
   { senderId, send, receiver, onSent, onProgress }: Transfer,
   { store, nodes, random }: Modules,

@@ -10,7 +10,10 @@ import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 
-/** The key of a lease on a replica, which covers its hold. */
+/**
+ * The key of a lease on a replica. The lease also owns the replica's hold, the stored marker that keeps it stopped
+ * while its volumes are moved, backed up or restored.
+ */
 export function slotLease(serviceId: string, slot: number): string {
   return `${serviceId}/${slot}`;
 }
@@ -23,7 +26,7 @@ function needsLease(service: Service): boolean {
   return service.isOneOff && !isDetachedRun(service);
 }
 
-/** Whether a restore has begun to replace the copy's data, and will go on with that. */
+/** Whether a restore has begun to replace the data of a copy (a volume on one node), and will go on with that. */
 function isBeingExchanged(view: StoreView, id: string): boolean {
   return [...view.dataOperation.all()].some(
     ({ phase, restore }) =>
@@ -52,7 +55,8 @@ export class LeaseSet implements Disposable {
  * In-memory leases that give a running operation exclusive use of a replica, a volume or a one-off service. As with an
  * etcd lease, what is attached to one ends with it: the replica's hold is released, the volume's copy is unlocked, and
  * the one-off service is removed. A new leader has no leases, so it cleans up after its predecessor in the same way.
- * Only a pinned hold stays, and the lock of a copy whose restore will make another attempt.
+ * Only a pinned hold stays (the replica's volumes may be partly replaced), and the lock of a copy whose restore will
+ * make another attempt.
  */
 export class Leases implements Controller {
   readonly kinds = ["service", "volumeCopy", "dataOperation"] as const;

@@ -111,7 +111,8 @@ export class NodeCalls {
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
       const text = `node ${this.nameOf(nodeId)}: ${error.message}`;
-      // Other reasons, such as an unknown request, would be taken to be about the leader.
+      // Keep the details only for this reason. The client would take others, such as an unknown request, to be about
+      // the leader.
       const details = error.details.reason === "pause-too-long" ? error.details : {};
       throw new SwarmError(error.code, text, { cause: error, details });
     }

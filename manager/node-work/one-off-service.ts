@@ -1,4 +1,7 @@
-/** The service that runs one task for `swarm run` or a restore drill. `leases.ts` removes it afterwards. */
+/**
+ * The service that runs one task for `swarm run` or a restore drill (a test of a backup). `leases.ts` removes it
+ * afterwards.
+ */
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
@@ -25,7 +28,10 @@ import { untilStored } from "./until-stored.ts";
 
 /** How long the task may wait for a node. Pulling its image is not limited. */
 const PLACE_WAIT_MS = 30_000;
-/** A process has no input that a client could attach to. Its task runs this, and the command runs beside it. */
+/**
+ * With the process runtime, a client cannot attach to a task's input. So the task runs this placeholder, and the
+ * command is executed beside it.
+ */
 const IDLE = ["sleep", "2147483647"];
 
 /** Omits volumes: the service's own task may be writing to them, or they may be on another node. */
@@ -33,7 +39,7 @@ function withoutVolumes(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter(({ type }) => type !== MountType.VOLUME && type !== MountType.CLUSTER);
 }
 
-/** A container without what concerns the service's own tasks. */
+/** The container without the volumes, labels and lifecycle hooks that belong to the service's own tasks. */
 function detached(container: ContainerSpec): ContainerSpec {
   const mounts = withoutVolumes(container.mounts);
   return { ...container, mounts, labels: {}, postStart: [], preStop: [] };
@@ -60,8 +66,8 @@ function workloadFor(task: TaskSpec, { exec, replacesEntrypoint }: RunAsk): Task
     awaitsAttach: true,
     healthcheck: make("HealthConfig", { test: ["NONE"] }),
   };
-  // The command may need them: a proxy for the database, for example. They never get volumes, because they run
-  // their usual programs, which the replica is running on the same data.
+  // Sidecars are kept, because the command may need them: a proxy for the database, for example. They never get
+  // volumes, because they run their usual programs, which the replica is running on the same data.
   const sidecars = task.sidecars.map((one) => ({
     ...one,
     container: one.container && detached(one.container),

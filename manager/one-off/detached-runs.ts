@@ -38,7 +38,10 @@ async function start(
   throw unavailable("the node did not report that the command has started");
 }
 
-/** Starts the command and leaves it. The labels come last, so a run whose client gets an error ends with its lease. */
+/**
+ * Starts the command, and lets it go on without the client. The labels that mark the run as detached are written last,
+ * so a run whose client gets an error is still removed when its lease ends.
+ */
 export async function detach(
   run: Detaching,
   modules: DataModules,
@@ -59,9 +62,12 @@ export async function detach(
   await client.send({ kind: "exit", exit: 0 });
 }
 
-/** One that has failed stays with its logs, because nobody has seen its exit status. */
+/**
+ * Whether the run's service can be removed. A run that has failed stays with its logs, because nobody has seen its exit
+ * status, unless the user asked for its removal.
+ */
 function isOver(view: StoreView, service: Service): boolean {
-  // The removal of its stack has stopped it, and goes on when all its services have ended.
+  // The removal of its stack has stopped the run, and removes it when all services of the stack have ended.
   if (service.intent) return false;
   const removesFailed = labelOf(service.spec, DETACHED_RM_LABEL) !== "";
   return [...view.task.by("service", service.id)].some((task) =>

@@ -1,4 +1,7 @@
-/** Where a run with a spec of its own goes, so that it and the service use the same data, whichever of them starts first. */
+/**
+ * Chooses the node for a one-off run with its own spec (`swarm compose run`), so that the run and its service use the
+ * same data, whichever of them starts first.
+ */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { bindSourcesOf, parentsOf } from "../../model/data/bind-sources.ts";
@@ -34,7 +37,10 @@ export function homeOf(service: Service, view: StoreView): string | undefined {
   return (newestOf(tasks, isPlaced) ?? newestOf(tasks, hasStarted))?.nodeId;
 }
 
-/** The nodes with data of the first replica. A copy that it has claimed counts even while it is empty. */
+/**
+ * The nodes with data of the first replica. A node's volume that is recorded as that replica's counts even while it is
+ * empty.
+ */
 function dataNodesOf(service: Service, view: StoreView): readonly string[] {
   const { volumes } = dataOf(view, service, firstSlotOf(service));
   const copies = volumes.flatMap(({ own, found }) => own ?? found.filter(holdsData));
@@ -42,7 +48,10 @@ function dataNodesOf(service: Service, view: StoreView): readonly string[] {
   return [...new Set(local.map(({ nodeId }) => nodeId))];
 }
 
-/** Where others have written to the directories that the service mounts, to a part of one, or to one above. */
+/**
+ * The node on which other services have written to a directory that the service mounts, to a directory inside it, or to
+ * one above it.
+ */
 function sharedDirectoryOf(service: Service, view: StoreView): LeftVolumes | undefined {
   const mounted = service.spec?.task?.placement?.sharedDirectories ? [] : bindSourcesOf(service);
   const volumes = volumeLookupOf(view);
@@ -54,7 +63,10 @@ function sharedDirectoryOf(service: Service, view: StoreView): LeftVolumes | und
   return recordedNodeAt(service, volumes, paths);
 }
 
-/** On any other node, the command would succeed in an empty or outdated directory. */
+/**
+ * Throws unless the node with the directory's data takes tasks. On any other node, the command would succeed in an
+ * empty or outdated directory.
+ */
 function mustBeAvailable(
   { nodeId, hostname }: LeftVolumes,
   service: Service,
@@ -71,7 +83,10 @@ export function hasWritableFiles({ spec }: Service): boolean {
   return containersOf(spec?.task).some(({ writableSecrets }) => writableSecrets.length > 0);
 }
 
-/** The node with the service's copies of its writable files, or that of the services which it will have to join. */
+/**
+ * The node that has the service's writable mounted files, or else that of the services with which it will have to share
+ * a node.
+ */
 function preferredNodeOf(service: Service, view: StoreView): string | undefined {
   const constraints = service.spec?.task?.placement?.constraints ?? [];
   const own = hasWritableFiles(service) ? [service] : [];

@@ -33,7 +33,10 @@ function commandOf({ task }: ServiceSpec, asked: ExecAsk): ExecAsk {
   return { ...plain, env, command: task?.runtime === "container" ? task.container.args : [] };
 }
 
-/** Unlike {@link oneOffSpec} alone, it has the volumes and the container's labels, and no sidecars. */
+/**
+ * The spec of the run's one-off service. Unlike the result of {@link oneOffSpec} alone, it has the volumes and the
+ * container's labels, and no sidecars.
+ */
 function specOfRun(service: Service, id: string, run: RunSpecAsk, view: StoreView): ServiceSpec {
   const given = service.spec ?? make("ServiceSpec");
   const exec = commandOf(given, run.exec ?? make("ExecAsk"));
@@ -91,7 +94,10 @@ async function fileWarning(
   return `Warning: ${changed.join(", ")} was changed only on node ${host}, and ${nameOf(service)} may start on another. Put the change into the project's file, or repeat the command after swarm up\n`;
 }
 
-/** The API has checked the caller's rights on the service with `serviceId`, or on a new one. */
+/**
+ * The stored service with the spec's name, if any. It must be the one with `serviceId`, because the API has checked the
+ * caller's rights on that service, or on a new one if the ID is empty.
+ */
 function storedFor(
   view: StoreView,
   spec: ServiceSpec,
@@ -106,7 +112,10 @@ function storedFor(
   return stored;
 }
 
-/** Like `runOnce`. The service that the spec describes is neither created nor changed. */
+/**
+ * Creates a one-off task from the request's spec, and connects the client to its command or detaches it. The service
+ * that the spec describes is neither created nor changed.
+ */
 export async function runSpec(
   run: RunSpecAsk,
   modules: DataModules,

@@ -9,7 +9,7 @@ import type { StoreView } from "../store/tables.ts";
 import { guardOf, mountKey } from "../../model/data/volume-access.ts";
 import { dataOf } from "../store/volume-lookup.ts";
 
-/** The node with the current copies of the slot's local volumes; undefined if it has none. */
+/** The node with the current data of the slot's local volumes; undefined if the slot mounts none. */
 function nodeWithData(service: Service, slot: number, view: StoreView): string | undefined {
   const { volumes } = dataOf(view, service, slot);
   if (volumes.length === 0) return undefined;
@@ -43,7 +43,7 @@ export function withVolumesOf(
   return withVolumesOn(spec, service, { slot, nodeId: nodeWithData(service, slot, view) }, view);
 }
 
-/** The same on a given node, or without one on any. */
+/** The spec of a one-off task with the volumes of a replica, bound to `nodeId`. Without a node, it may run on any. */
 export function withVolumesOn(
   spec: TaskSpec,
   service: Service,
@@ -52,7 +52,8 @@ export function withVolumesOn(
 ): TaskSpec {
   const scope = nodeScopeOf(view.node.get(nodeId ?? ""));
   const mounts = (workloadOf(service.spec?.task)?.mounts ?? []).map((mount) =>
-    // Templates would give the names of the one-off service.
+    // Expand templates in volume names for the original replica. Otherwise they would get the one-off service's name
+    // and slot.
     isLocalMount(mount)
       ? { ...mount, source: volumeAt(mount.source, replicaOf(service, slot), scope).name }
       : mount,
@@ -69,7 +70,10 @@ export function withVolumesOn(
     : spec;
 }
 
-/** The access of a one-off task, whose mounts are those of {@link withVolumesOf}, in the same order. */
+/**
+ * The restrictions on the volumes that a one-off task may mount: those of the service, carried over by position. The
+ * task's mounts must be those of {@link withVolumesOf}, in the same order.
+ */
 export function accessOfRun(service: Service, spec: TaskSpec | null): Service["volumeAccess"] {
   const original = replicaOf(service, 1);
   const mounts = workloadOf(spec)?.mounts ?? [];

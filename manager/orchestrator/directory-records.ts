@@ -41,7 +41,10 @@ function writesToDirectory(task: Task): boolean {
   return hasRun && isWanted(task) && storageOf(task.spec).writtenPaths.length > 0;
 }
 
-/** Whether the records already include what the task's new state says. A sidecar is reported after the task's start. */
+/**
+ * Whether the records of bind-mounted directories already reflect the task's new state. A task may need recording
+ * again, because a sidecar is reported after the task's start.
+ */
 function isRecorded(old: Task | undefined, task: Task): boolean {
   if (!old || !writesToDirectory(old)) return false;
   return isDeepStrictEqual(directoryUsesOf(old), directoryUsesOf(task));
@@ -51,8 +54,9 @@ function isRecorded(old: Task | undefined, task: Task): boolean {
 type Cause = "status" | "rescan";
 
 /**
- * Whether the task's status shows all of its image volumes. Any that it omits would look new to the next task. Neither
- * anonymous volumes are reported, nor those on release 0.6.0, where a completed task may have run before its node's upgrade.
+ * Whether the task's status shows all of its image volumes (those that its image declares with `VOLUME`). Any that it
+ * omits would look new to the next task. Neither anonymous volumes are reported, nor those on release 0.6.0, where a
+ * completed task may have run before its node's upgrade.
  */
 function showsImageVolumes(view: StoreView, task: Task, service: Service, cause: Cause): boolean {
   const description = view.node.get(task.nodeId)?.description;

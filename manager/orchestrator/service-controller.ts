@@ -47,7 +47,7 @@ export interface ServiceMode {
   readonly mode: NonNullable<NonNullable<Service["spec"]>["mode"]>;
   /** Whether each node matters to every service, not only to those with tasks on it. */
   readonly perNode: boolean;
-  /** Whether it ends tasks whose service was removed while there was no leader. */
+  /** Whether this mode's controller ends tasks whose service was removed while there was no leader. */
   readonly endsStrays: boolean;
   readonly slotRule: SlotRule;
   readonly plan: ServicePlan;
@@ -167,7 +167,7 @@ export class ServiceController implements Controller {
         await inSlices([...store.view.task.by("service", id)], read, clock, signal);
       } catch (error) {
         if (!this.isolation.mayContain(error)) throw error;
-        // The service's plan reads the tasks again, and is set aside if that fails too.
+        // The service's plan reads the tasks again. If that fails too, only this service is skipped and retried later.
         this.#tables.delete(id);
       }
       // No plan may see a table that lacks some tasks.
@@ -291,8 +291,8 @@ export class ServiceController implements Controller {
   }
 
   /**
-   * Queues the services that mount `copy` and may be waiting for it. Such a service always has a timer, so only those
-   * in `#triggers` are checked.
+   * Queues the services that mount `copy`, a volume on one node, and may be waiting for it. A waiting service always
+   * has a timer, so only those in `#triggers` are checked.
    */
   #markWaiting(copy: VolumeCopy): void {
     if (this.#triggers.size === 0) return;
@@ -301,8 +301,9 @@ export class ServiceController implements Controller {
   }
 
   /**
-   * Queues the source service of a handover of sites or ports. If that service is removed it has no mode, so the
-   * controller that ends stray tasks takes it.
+   * Queues the source service of a handover, whose tasks keep serving a domain or port until another service is ready
+   * for it. If the source is removed it has no mode, so the controller that ends the tasks of removed services takes
+   * it.
    */
   #markHandoverSource(id: string): void {
     const service = this.#modules.store.view.service.get(id);

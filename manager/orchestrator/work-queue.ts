@@ -12,7 +12,8 @@ const RETRY_DELAY_MS = 1_000;
  * The objects that a controller still has to process, by key. If a transaction is not applied, the keys that its plan
  * took return to the queue. Keys added in the meantime stay for the next plan, so nothing is lost or repeated.
  *
- * A plan that fails is discarded whole, and made again for half as many keys, until one key is left to be set aside.
+ * A plan that fails is discarded whole, and made again for half as many keys, until the failing key is found. That key
+ * is set aside: skipped, and retried later.
  */
 export class WorkQueue<V> implements Iterable<readonly [string, V]> {
   readonly isolation: Isolation;

@@ -44,7 +44,10 @@ export function withAffinities(affinities: readonly Affinity[], open: OpenPicker
   return (nodes, group) => layered(nodes, group, open, scoreOf);
 }
 
-/** `open` picks first among the nodes with one of the services. Unlike the store, these also show the placements of this round. */
+/**
+ * `open` picks first among the nodes that have tasks of `services`. It counts them in the scheduler's own state of the
+ * nodes, which unlike the store includes the placements of this round.
+ */
 export function nearServices(services: readonly Service[], open: OpenPicker): OpenPicker {
   if (services.length === 0) return open;
   const scoreOf = (info: NodeInfo): number =>

@@ -41,7 +41,10 @@ export interface ClusterFacts extends PathLookup {
   readonly volumeCopy: (id: string) => VolumeCopy | undefined;
   /** The tasks in the same slot of the same service, including the given one. */
   readonly slotOf: (task: Task) => Iterable<Task>;
-  /** The slots of a service whose next task will want to run on the node: see {@link awaitedOn}, and holds. */
+  /**
+   * The slots of a service whose next task will want to run on the node: those that {@link awaitedOn} finds, and those
+   * that are kept stopped there while their volumes are moved, backed up or restored.
+   */
   readonly slotsAwaitedOn: (serviceId: string, nodeId: string) => Set<number>;
   readonly tasksOf: (serviceId: string) => Iterable<Task>;
   readonly sharing: (task: Task) => Sharing;
@@ -54,7 +57,10 @@ export interface ClusterFacts extends PathLookup {
   readonly nodeCount: () => number;
   /** The services that have to run on the same node as this one. */
   readonly linkedTo: (serviceId: string) => readonly Service[];
-  /** What the stop rule knows about a service with `min_available`. Without that limit, nothing keeps its tasks from a preemption. */
+  /**
+   * The context in which the stop rule (model/stop-rule.ts) decides whether a task of the service may be preempted.
+   * Undefined without `min_available`, since nothing else protects tasks from preemption.
+   */
   readonly limitOf: (serviceId: string) => RuleContext | undefined;
 }
 
@@ -145,7 +151,10 @@ export function awaitedOn(task: Task): string {
   return hasEnded(task) ? task.nodeId : "";
 }
 
-/** Whether the task waits for the disks to say where its data is. That may be any node. */
+/**
+ * Whether the task waits for the nodes to list their volumes, because the record of where its data is may be outdated.
+ * That may turn out to be any node.
+ */
 function mayReturnAnywhere(task: Task): boolean {
   return task.volumeWait === VolumeWait.UNCONFIRMED && isWanted(task);
 }

@@ -15,9 +15,12 @@ export interface Refusal {
   readonly err: string;
   /** The filter that refuses most nodes. @default none */
   readonly filter?: string;
-  /** See {@link isBlocked}. */
+  /**
+   * Whether the task finds no node only because its predecessor has the place, port or memory that it needs. See
+   * {@link isBlocked}.
+   */
   readonly isBlocked: boolean;
-  /** The tasks that have to make room for it. */
+  /** The tasks to preempt, so that there is room for this one. */
   readonly victims?: readonly Task[];
 }
 
@@ -95,9 +98,11 @@ export function writeDecisions(
     if (!("err" in decision)) {
       // The node may have been removed in the meantime.
       if (!tx.view.node.get(decision.nodeId)) continue;
-      // A preflight task that was told to start in the meantime needs room.
+      // The task was placed on a full node only to be prepared there. If it was told to start in the meantime, it needs
+      // real room.
       if (decision.takesNoRoom && mayHaveStarted(current)) continue;
-      // A database server may be placed beside another one only before it is told to start.
+      // A database server may be placed beside another one only before it is told to start. So drop the decision if its
+      // desired state has changed since.
       if (current.desiredState !== decision.task.desiredState && isDatabaseServer(current))
         continue;
       tx.update("task", assigned(current, decision, nowMs));
@@ -111,7 +116,7 @@ export function writeDecisions(
   return placed;
 }
 
-/** Marks all victims, or none if the services no longer allow it. */
+/** Marks all `victims` as preempted for `task`, or none if their services' current specs do not allow it. */
 function markVictims(tx: Transaction, task: Task, victims: readonly Task[]): void {
   const { service } = tx.view;
   const priority = service.get(task.serviceId)?.spec?.priority ?? 0;

@@ -44,7 +44,10 @@ export interface PlannedService {
   /** Its active tasks. */
   readonly present: readonly Task[];
   readonly isUpToDate: (task: Task) => boolean;
-  /** The binding of a slot's next task according to the volume records; undefined if they do not cover the slot. */
+  /**
+   * The node to which the volume records bind a slot's next task, or why that task must wait; undefined if the records
+   * do not cover the slot.
+   */
   readonly bindingOf: (slot: number) => Binding | undefined;
   /** Whether its replicas wait for the nodes with their data. */
   readonly staysWithData: boolean;
@@ -308,7 +311,7 @@ export async function forecastLoss(
   const orphans: Task[] = [];
   for (const task of lost.toSorted((a, b) => nodes.priorityOf(b) - nodes.priorityOf(a))) {
     if (!isActive(task) || task.slot === 0) continue;
-    // Otherwise a replica leaves its data behind after its grace period.
+    // If its service does not wait for the node, a replica leaves its data behind after its grace period.
     const volumeNodeId = staysWithData(task) ? task.nodeId : "";
     orphans.push(unplaced(task, volumeNodeId));
   }

@@ -41,7 +41,8 @@ export function assign(task: Task, info: NodeInfo): Placement {
   const volumes = (wantsVolumes && chooseVolumes(task, info)) || task.volumes;
   const isOther = wantsGeneric || wantsVolumes;
   const given = isOther ? { ...task, assignedGenericResources: genericResources, volumes } : task;
-  // A server has its files from now on, although the store still shows it as pending.
+  // Count a database server as ASSIGNED, so that it keeps other servers off its files at once, although the store still
+  // shows it as pending.
   const counted = isDatabaseServer(task)
     ? { ...given, status: make("TaskStatus", { state: TaskState.ASSIGNED }) }
     : given;

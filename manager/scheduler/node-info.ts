@@ -17,12 +17,15 @@ import { FailureMemory } from "./failure-memory.ts";
 import { isPerSlot, volumeSources } from "../../model/data/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
-/** What distinguishes a task from others of its service and version because of its local volumes; usually nothing. */
+/**
+ * The part of a group's key that distinguishes a task from others of its service and version because of its local
+ * volumes; usually empty.
+ */
 export function volumeGroup(task: Task): string {
   const { spec, slot, volumeNodeId, volumeWait } = task;
   if (volumeWait !== VolumeWait.NONE) return `?${volumeWait}`;
   const node = volumeNodeId === "" ? "" : `@${volumeNodeId}`;
-  // Among replicas with separate copies, each may go only to its own.
+  // If replicas have separate copies of their data, each may go only to the node with its own, so each slot is a group.
   const isOwn = volumeSources(spec).some(isPerSlot) || (node === "" && mayShareData(task));
   // A database server keeps out those of other slots, but not its own successor.
   return isOwn || isDatabaseServer(task) ? `${node}#${slot}` : node;
@@ -103,11 +106,17 @@ export class NodeInfo {
   /** An array, because a growing map rehashes all of its keys, which are scattered over the memory. */
   readonly #tasks: Task[] = [];
   readonly #services = new Map<string, ServiceLoad>();
-  /** Active tasks that are left out of `#services` because they stop first, by service. */
+  /**
+   * Active tasks that are left out of `#services` because they are about to stop for their successors (stop-first), by
+   * service.
+   */
   readonly #stoppingFirst = new Map<string, number>();
   readonly #ports = new Map<string, number>();
   readonly #generic = new Map<string, number>();
-  /** The files of each database server, by task ID. They are kept, because their names may have the node's, which can change. */
+  /**
+   * The files of each database server, by task ID. They are cached, because a volume's name may contain the node's
+   * name, which can change before the task is removed.
+   */
   readonly #serverFiles = new Map<string, readonly ServerFiles[]>();
 
   /** Records the tasks of this node, and of others, as users of volumes. */

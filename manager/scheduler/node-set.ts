@@ -79,7 +79,7 @@ export class NodeSet {
       before.status?.addr !== node.status?.addr ||
       before.role !== node.role;
     if (matters) this.#open(node.id, "node");
-    // The servers of a node that is known to be off no longer keep others off shared storage.
+    // The database servers of a node that is known to be off no longer keep others off shared storage.
     if (isOff(node) && !isOff(before) && known.tasks.some(isDatabaseServer)) this.openAll();
   }
 

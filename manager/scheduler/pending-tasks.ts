@@ -30,13 +30,14 @@ export interface Group {
   blocked: Blocked | undefined;
   /** When the reason was last written to the tasks, in milliseconds. */
   explainedAtMs: number;
-  /** Whether its last round held room that stopping tasks will free. */
+  /** Whether the group, in the last round, reserved room that preempted or stopping tasks will free. */
   holdsRoom: boolean;
 }
 
 /**
- * The tasks that need a placement: those ready for a decision, and those that are blocked until a suitable node
- * opens. Tasks that already have a node (global services) wait only for that node.
+ * The tasks that need a placement: those ready for a decision, and those that are blocked until a suitable node opens,
+ * which means that it changes or gets more room. Tasks that already have a node (global services) wait only for that
+ * node.
  */
 export class PendingTasks {
   /** By service, then by {@link keyWithin}. */
@@ -152,7 +153,7 @@ export class PendingTasks {
       this.#givenWaiting.delete(nodeId);
     }
     for (const group of this.#blocked) {
-      // With a priority, even a node that is still full may have become an option.
+      // A group with a priority can preempt tasks, so even a node that is still full may have become an option.
       if (group.holdsRoom || (openings.size > 0 && nodes.priorityOf(group) > 0))
         this.#ready.add(group);
       if (!this.#ready.has(group) && isOpen(group.blocked, openings, nodes)) this.#ready.add(group);

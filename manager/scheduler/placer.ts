@@ -41,7 +41,10 @@ export class Placer {
   readonly #awaitingReason = new Set<Group>();
   #recheckAtMs = -Infinity;
   readonly #isSetAside: (serviceId: string) => boolean;
-  /** The service that {@link decide} is at; empty between two. If it throws, this mirror is of no more use. */
+  /**
+   * The service whose tasks {@link decide} is placing; otherwise empty. If placing them throws, this mirror of the
+   * nodes may be half changed, and must be replaced.
+   */
   currentServiceId = "";
 
   /** @param isSetAside whether the tasks of a service are left pending */
@@ -55,7 +58,7 @@ export class Placer {
   }
 
   change(task: Task, old: Task | undefined): void {
-    // Other replicas may have waited to follow this one.
+    // Other replicas that share data with this one may be waiting to follow it to its node.
     if (task.nodeId !== old?.nodeId && commonSourcesOf(task).length > 0)
       this.nodes.open(task.nodeId);
     const placement = this.#deciding.get(task.id);
@@ -226,7 +229,8 @@ export class Placer {
       }
       let isBlocked = needsRoomOfPredecessor(task, pipeline, this.nodes);
       const phase = replacementPhase(task);
-      // A preflight task need not wait for its dependencies, because it takes no room.
+      // A preflight task is one with a priority that must first show that it can be prepared, before it may preempt
+      // others. It need not wait for its dependencies, because it takes no room.
       if (claimsLeft > 0 && !isBlocked && (phase === "preflight" || !waitsForDependency(task))) {
         const claim = yield* this.#preemptor.claim(task, pass);
         claimsLeft = claim ? claimsLeft - 1 : 0;
@@ -255,7 +259,7 @@ export class Placer {
       else if (task.status?.err === "" || isDue) yield { task, ...reason };
       else this.#awaitingReason.add(group);
     }
-    // The next round gives back the room that the group holds.
+    // Keep a group that has reserved room, even if it is empty: the next round gives that room back.
     if (!group.holdsRoom) this.#pending.dropIfEmpty(group);
   }
 }

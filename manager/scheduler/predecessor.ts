@@ -21,8 +21,8 @@ export function needsRoomOfPredecessor(task: Task, pipeline: Pipeline, nodes: No
 }
 
 /**
- * Places a task that fits nowhere on the node of a predecessor that stops first, if it fits there in its place. The node has
- * both for a moment, but the task is only prepared until the other one has stopped.
+ * Places a task that fits nowhere on the node of its predecessor in a stop-first replacement, if it fits there in the
+ * predecessor's place. The node has both for a moment, but the task is only prepared until the other one has stopped.
  */
 export function placeOverPredecessor(
   task: Task,

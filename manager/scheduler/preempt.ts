@@ -19,22 +19,26 @@ export interface Claim {
 }
 
 /**
- * Chooses the tasks to displace, and holds their room. Holds are not stored: each round derives them again from the
- * stopping tasks before it places anything of a lower priority, and so does a new leader.
+ * Chooses the tasks to displace, and reserves ("holds") their room for the preempting task. Holds are not stored: each
+ * round derives them again from the stopping tasks before it places anything of a lower priority, and so does a new
+ * leader.
  */
 export class Preemptor {
   readonly #nodes: NodeSet;
   readonly #holds: Placement[] = [];
   /** The victims of this round, which the store does not show yet. */
   readonly #chosen = new Map<string, Task>();
-  /** See `ClusterFacts.limitOf`. Kept for a round, because each reads all tasks of its service. */
+  /**
+   * By service, the context in which the stop rule (model/stop-rule.ts) checks `min_available`. Kept for a round,
+   * because each reads all tasks of its service.
+   */
   readonly #limits = new Map<string, RuleContext | undefined>();
 
   constructor(nodes: NodeSet) {
     this.#nodes = nodes;
   }
 
-  /** Begins a round. */
+  /** Begins a round: gives back the room that the last one held, and forgets its victims. */
   release(): void {
     for (const { counted, nodeId } of this.#holds.splice(0)) this.#nodes.forget(counted, nodeId);
     this.#chosen.clear();
@@ -93,7 +97,10 @@ export class Preemptor {
     });
   }
 
-  /** The candidates that the stop rule lets go together, and after those that were chosen already. The last go first. */
+  /**
+   * The candidates that may all be stopped, in addition to the victims that were chosen already, without taking a
+   * service below its `min_available`. Those at the end of the list are taken first.
+   */
   #stoppable(candidates: readonly Task[]): readonly Task[] {
     const going = [...this.#chosen.values()];
     const allowed: Task[] = [];

@@ -73,14 +73,16 @@ class Scheduler implements Controller {
         now?.priority !== before?.priority || now?.preemptible !== before?.preemptible;
       if (isRanked || labelOf(now, SHARES_DATA_LABEL) !== labelOf(before, SHARES_DATA_LABEL))
         this.#placer.nodes.openAll();
-      // The node has kept a place for the replica that was held.
+      // A replica that was kept stopped for work on its volumes has had a place reserved on its node. That place may be
+      // free now.
       for (const { nodeId } of old.holds) this.#placer.nodes.open(nodeId);
     } else if (kind === "cluster") {
       if (swarmEncryption(object) !== swarmEncryption(old)) this.#placer.nodes.openAll();
     } else if (kind === "volume") {
       this.#placer.nodes.openAll();
     } else if (kind === "volumeCopy") {
-      // A pass that is under way has to check the node again too.
+      // A volume on the node has become locked or outdated, or has ceased to be. Waiting tasks, and a pass that is
+      // under way, have to check the node again.
       const isBarred = [object, old].some((copy) => copy && (copy.isLocked || isOutdated(copy)));
       if (isBarred) this.#placer.nodes.open(object.nodeId);
     }
@@ -128,7 +130,7 @@ class Scheduler implements Controller {
       yield* this.#placer.decide(this.#options());
     } catch (error) {
       if (this.#placer.currentServiceId === "") throw error;
-      // The decisions so far are each complete, and are written.
+      // Skip the failing service and retry it later. The decisions so far are each complete, and are still written.
       this.isolation.setAside(this.#placer.currentServiceId, error);
       this.#isSpoilt = true;
     }
@@ -164,7 +166,10 @@ class Scheduler implements Controller {
     return this.#modules.store.view.task.by("node", nodeId);
   }
 
-  /** A change of a task may free the place that a node has kept for its replica. */
+  /**
+   * A change of a task may free the place that its node has kept for it under the service's maximum of replicas per
+   * node.
+   */
   #openIfAwaited(before: Task | undefined): void {
     const nodeId = before?.spec?.placement?.maxReplicas ? awaitedOn(before) : "";
     if (nodeId !== "") this.#placer.nodes.open(nodeId);
@@ -172,7 +177,8 @@ class Scheduler implements Controller {
 
   #markNode(node: Node, old: Node | undefined): void {
     this.#placer.nodes.putNode(node, this.#tasksOf(node.id));
-    // What a database server's node reports on its directory decides whether other nodes may run another.
+    // A node reports whether a database server's directory is on shared storage. That decides whether other nodes may
+    // run another server.
     if (hasOtherReports(node, old) && Iterator.from(this.#tasksOf(node.id)).some(isDatabaseServer))
       this.#placer.nodes.openAll();
   }
@@ -180,7 +186,7 @@ class Scheduler implements Controller {
   #markTask(task: Task, old: Task | undefined): void {
     this.#placer.change(task, old);
     const state = stateOf(task);
-    // It may preempt other tasks now.
+    // A task that no longer waits for a dependency may preempt other tasks.
     const isReleased = old !== undefined && waitsForDependency(old) && !waitsForDependency(task);
     if (isReleased && state === TaskState.PENDING) this.#placer.nodes.openAll();
     const hadEnded = (old?.status?.state ?? TaskState.NEW) > TaskState.RUNNING;

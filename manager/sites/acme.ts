@@ -93,7 +93,8 @@ export const askAdvice: AskAdvice = async (spec, chain, signal) => {
 async function register(client: Acme.Client, { email, binding }: ProxySpec): Promise<unknown> {
   const account = { termsOfServiceAgreed: true, contact: email ? [`mailto:${email}`] : [] };
   if (!binding) return client.createAccount(account);
-  // Many bindings work only once or for some days, so one is sent only for an account that does not exist.
+  // Many external account bindings work only once or for some days, so the binding is sent only for an account that
+  // does not exist.
   return client.createAccount({ ...account, onlyReturnExisting: true }).catch((error: unknown) => {
     if (!(error instanceof Refusal)) throw error;
     return client.createAccount(account);

@@ -1,4 +1,7 @@
-/** Keeps a certificate for each name that a service claims. All progress is in the store, so a new leader goes on from there. */
+/**
+ * Keeps a TLS certificate for each host name that the swarm's proxy serves for a service. All progress is in the store,
+ * so a new leader goes on from there.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { createCsr } from "../../ca/csr.ts";
 import { openIssuer, signLeaf } from "../../ca/leaf.ts";
@@ -55,7 +58,10 @@ function recordOf({ siteCertificate }: StoreView, id: string): SiteCertificate {
   return siteCertificate.get(id) ?? make("SiteCertificate", { id });
 }
 
-/** Whether the record is kept for its former sites, and has nothing left that could expire. */
+/**
+ * Whether the record is kept only for its former sites, which remember the password or IP allowlist of a site that a
+ * service has given up, and has nothing left that could expire.
+ */
 function hasOnlyFormerSites(record: SiteCertificate): boolean {
   const { formerSites, key, order, retryAtMs, failures, reach, visits } = record;
   const hasHistory = retryAtMs > 0 || failures > 0 || reach !== null || visits.length > 0;

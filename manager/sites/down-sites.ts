@@ -1,4 +1,7 @@
-/** The sites of a stack's removed services, as after `swarm down`. Their visitors get the page with status 503, instead of a failed handshake. */
+/**
+ * The sites (domains that the proxy serves) of a stack's removed services, as after `swarm down`. Their visitors get
+ * the page with status 503, instead of a failed handshake.
+ */
 import { removedServices, sitesOf, wildcardOf } from "../../model/sites.ts";
 import type { ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";

@@ -84,7 +84,9 @@ export interface Way {
    * trusted proxies.
    */
   readonly front?: "certain" | "likely" | undefined;
-  /** The proxy's HTTP port, if another server has to forward the authority's challenges to it. */
+  /**
+   * The proxy's HTTP port, if that is not 80, so that another server has to forward the authority's challenges to it.
+   */
   readonly forwardedTo?: number | undefined;
 }
 

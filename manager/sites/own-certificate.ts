@@ -19,8 +19,8 @@ const BYTES_MAX = 32 << 10;
 const KEY_BLOCK = /-----BEGIN (?:RSA |EC )?PRIVATE KEY-----[^-]+-----END [A-Z ]+-----/;
 
 /**
- * Caches the parsed certificate for each service's site options. Secrets are immutable, so it is valid while the ID is
- * the same.
+ * Caches the parsed certificate for each service's site options. Secrets are immutable, so an entry is valid while the
+ * secret's ID is the same.
  */
 const parsed = new WeakMap<Https, { readonly id: string; readonly keyed: Keyed }>();
 

@@ -99,7 +99,7 @@ function usersOrNone(secret: Secret): readonly User[] {
 
 const counted = new WeakMap<Secret, number>();
 
-/** 0 if the secret cannot be read. */
+/** The number of users in the secret; 0 if it cannot be read. */
 export function userCountOf(secret: Secret): number {
   const count = counted.get(secret) ?? usersOrNone(secret).length;
   counted.set(secret, count);

@@ -50,7 +50,10 @@ for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; d
 caddy reload --config -
 ${VERSION_SCRIPT}`;
 
-/** The content and digest of a marker file, of which only the existence matters. */
+/**
+ * The content and digest of a marker file. Caddy checks only whether such a file exists, which changes how it treats a
+ * site without a reload.
+ */
 const MARKER = "held";
 
 export type UpdateModules = CommandModules & WithStore<"clock" | "random">;
@@ -64,7 +67,7 @@ interface Wanted {
   readonly markers: readonly string[];
   readonly digests: Digests;
   readonly config: string;
-  /** The temporary certificate. */
+  /** The self-made certificate that a proxy presents for a name that has none yet. */
   readonly temporary?: string;
 }
 
@@ -135,7 +138,10 @@ function wantedIn(
   return { hosts, down, markers, digests, config, temporary };
 }
 
-/** The tasks of the proxy that can be reached. One on a silent node keeps what it has, and is updated when it is back. */
+/**
+ * The tasks of the proxy that can be reached. One on a node that is not ready keeps what it has, and is updated when it
+ * is back.
+ */
 function liveProxies(view: StoreView): readonly Task[] {
   return [...view.task.by("service", proxyOf(view)?.serviceId ?? "")].filter(
     (task) =>

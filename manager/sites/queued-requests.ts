@@ -1,7 +1,7 @@
 /**
- * The services whose requests the proxies queue during the gap of an update. The set changes with the state of tasks
- * and must not reload Caddy, so each proxy has a marker file for such a service, which Caddy looks for on every
- * request.
+ * The services whose requests the proxies queue during the gap of an update, between the stop of the old task and the
+ * start of the new one. The set changes with the state of tasks and must not reload Caddy, so each proxy has a marker
+ * file for each of these services, which Caddy looks for on every request.
  */
 import { hasImplicitVolumes } from "../../model/data/image-volumes.ts";
 import { serves } from "../../model/task-state.ts";
@@ -21,7 +21,7 @@ export const queueFileOf = (address: string): string => `hold@${address}`;
 function mayBeInGap(view: StoreView, service: Service): boolean {
   const tasks = [...view.task.by("service", service.id)];
   const { spec, previousSpec } = service;
-  // A rollback follows the spec that it returns to.
+  // A rollback uses the rollback order of the spec that it returns to.
   const startsFirst = [spec?.update, spec?.rollback, (previousSpec ?? spec)?.rollback].every(
     (config) => config?.order === UpdateConfigOrder.START_FIRST,
   );

@@ -27,7 +27,10 @@ const ERROR_CHARS_MAX = 500;
 export const ISSUES_MAX = 3;
 const WEEK_MS = 7 * DAY_MS;
 
-/** No window delays a renewal until less than this share of the certificate's time is left. */
+/**
+ * The authority's renewal window never delays a renewal until less than this share of the certificate's lifetime is
+ * left.
+ */
 const LEFT_MIN = 1 / 4;
 
 /**
@@ -109,7 +112,10 @@ export function dueAt(
   return Math.max(isCurrent && !isMistimed ? renewAtMs : 0, retryAtMs);
 }
 
-/** The record with a new certificate, which is renewed when a third of its time is left. Throws if it does not fit. */
+/**
+ * The record with a new certificate, which is renewed when a third of its time is left. Throws if the certificate does
+ * not match its key or the record's name.
+ */
 export function issued(
   record: SiteCertificate,
   certificate: Pick<SiteCertificate, "chain" | "key" | "issuer" | "renewalsDone">,

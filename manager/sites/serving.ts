@@ -1,4 +1,6 @@
-/** Whether the proxies and a site's service are in place to answer. */
+/**
+ * Whether the swarm's HTTPS proxies, and the service behind a site (a domain that they serve), are in place to answer.
+ */
 import { isBehindProxy } from "../../model/sites.ts";
 import { serves } from "../../model/task-state.ts";
 import type { Service, Task } from "../../proto/generated.ts";

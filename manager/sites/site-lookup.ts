@@ -1,4 +1,4 @@
-/** What the proxies should serve, read from the store. */
+/** What the swarm's HTTPS proxies should serve, read from the store. A site is a domain, or a path of one. */
 import { createHash } from "node:crypto";
 import { isWildcardName } from "../../contract/sites/site-option.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -41,7 +41,10 @@ export interface Route extends Site {
   readonly service: Service;
   /** The service's virtual address on the proxy's network; empty until it has one. */
   readonly address: string;
-  /** Set during a handover, while `address` and `port` are still those of the source service, which had the site before. */
+  /**
+   * Set during a handover: a deployment has moved the site to a service that is not ready yet. `address` and `port` are
+   * still those of the source service, which had the site before.
+   */
   readonly source?: { readonly handover: Handover; readonly item: Passage };
   readonly maintenance?: SiteMaintenance;
 }
@@ -190,7 +193,7 @@ function routeToHandoverSources(view: StoreView, byName: Map<string, Route[]>): 
     }
 }
 
-/** A site that has gone to another owner does not inherit its maintenance. */
+/** Marks the routes that are in maintenance. A site that has gone to another owner does not inherit its maintenance. */
 function noteMaintenance(entries: readonly SiteMaintenance[], byName: Map<string, Route[]>): void {
   for (const maintenance of entries) {
     const { name, path, serviceId, owner } = maintenance;

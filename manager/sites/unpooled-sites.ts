@@ -1,7 +1,7 @@
 /**
  * The marker file of a site that must not use the proxies' connection pool. A file avoids a reload of Caddy. Looking
  * for one costs a twentieth of a request, so this one file covers both reasons:
- * - The site is closed, and only requests that bypass the pool reach its page.
+ * - The site is closed (in maintenance, stopped or scaled to 0), and only requests that bypass the pool reach its page.
  * - The autoscaler counts connections to the service's virtual address, and would miss all pooled requests.
  */
 import { countsConnections } from "../../model/scale.ts";

@@ -1,4 +1,7 @@
-/** The leader's HTTP requests to the names of sites. Teams choose those names, so any server that answers is untrusted. */
+/**
+ * The leader's HTTP requests to the host names of sites, which the swarm's proxy serves. Teams choose those names, so
+ * any server that answers is untrusted.
+ */
 import { lookup } from "node:dns/promises";
 import http from "node:http";
 import https from "node:https";

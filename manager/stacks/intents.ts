@@ -1,4 +1,7 @@
-/** Carries out the stops, starts, restarts and removals that control has recorded on services, in dependency order. */
+/**
+ * Carries out the stops, starts, restarts and removals that the control API has recorded on services, in dependency
+ * order. A service's part in such a request is its "intent".
+ */
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -44,8 +47,8 @@ function stopProgress(view: StoreView, service: WithIntent, nowMs: number): Prog
   const isOver = (task: Task): boolean =>
     state.hasEnded(task) ||
     (!state.isWanted(task) && (!state.isOnNode(task) || state.isLost(view.node.get(task.nodeId))));
-  // A stop lets a running init step finish, so the service's dependencies must stay up until then. A removal ends the
-  // step with the service.
+  // A stop lets a running init step, such as a migration, finish, so the service's dependencies must stay up until
+  // then. A removal ends the step with the service.
   const job = intent.action === "stop" ? view.service.get(preStart?.jobId ?? "") : undefined;
   const isStepOver = (task: Task): boolean =>
     !state.isOnNode(task) || state.isLost(view.node.get(task.nodeId));
@@ -175,7 +178,8 @@ class Intents implements Controller {
     this.#isMarked = false;
     this.#checkAtMs = clock.monotonic() + CHECK_MS;
     const order = intentOrder(this.#read(this.#pending));
-    // Each request gets its own transactions, so that the record of changes attributes them to its requester.
+    // Each request gets its own transactions, so that the record of changes (the managers' audit trail) attributes them
+    // to its requester.
     for (const services of groupBy(order.keys(), ({ intent }) => intent.id).values()) {
       const { caller } = decidedBy("a stored request", signal);
       const call = { signal, caller: { ...caller, ...services[0].intent.askedBy } };

@@ -7,8 +7,8 @@ import { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 
 /**
- * The polling interval for each state of a release. Tasks change too often to follow their events, and a failed
- * release may still recover.
+ * The polling interval for each state of a release (a deployment or rollback of a stack). Tasks change too often to
+ * follow their events, and a failed release may still recover.
  */
 const LOOK_MS: Readonly<Record<string, number>> = {
   "rolling-out": 1_000,

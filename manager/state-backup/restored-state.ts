@@ -61,14 +61,20 @@ function takeOverNode(backup: Backup, certificate: Certificate): readonly Change
   ];
 }
 
-/** Whether the task would start on local volumes without a look at their records. One that runs elsewhere is never started again. */
+/**
+ * Whether the task would start on local volumes without a check of the volume records, and so has to be replaced. A
+ * task that already runs on another node is never started again, so it can stay.
+ */
 function mustAskDisks(task: Task, originId: string, view: StoreView): boolean {
   const isReplica = view.service.get(task.serviceId)?.spec?.mode === "replicated";
   if (!isReplica || !isLive(task) || !hasLocalVolume(task.spec)) return false;
   return task.nodeId === originId || stateOf(task) < TaskState.RUNNING;
 }
 
-/** Ends the tasks. A released hold gives each a successor, whatever its restart policy says. */
+/**
+ * Ends the tasks, and gives each slot a released hold: the marker that restarts a replica after work on its volumes.
+ * That gives each task a successor, whatever its restart policy says.
+ */
 function replaceTasks(
   tasks: readonly Task[],
   originId: string,
@@ -96,13 +102,19 @@ function replaceTasks(
   return [...ended, ...held];
 }
 
-/** Replicas may have moved since the backup, and this machine may lack its volumes. See `restored-records.ts`. */
+/**
+ * Marks the volume records as unconfirmed: replicas may have moved since the backup, and this machine may lack its
+ * volumes. See `restored-records.ts`.
+ */
 function doubtRecords({ tables, origin }: Backup): readonly Change[] {
   const restored = restoredAll([...tables.view.volumeCopy.all()], origin.index);
   return restored.map((object) => ({ kind: "volumeCopy", action: "update", object, expected: 0 }));
 }
 
-/** The machine has none of the old node's volumes, so it must not pass for it. The policy keeps replicas from starting without theirs. */
+/**
+ * Adds this machine as a new node: it has none of the old node's volumes, so it must not pass for that node. Also sets
+ * the volume policy `wait`, which keeps replicas from starting without their volumes.
+ */
 function addNewNode(backup: Backup, certificate: Certificate): readonly Change[] {
   const role = NodeRole.MANAGER;
   const object = make("Node", {
@@ -125,7 +137,10 @@ function addNewNode(backup: Backup, certificate: Certificate): readonly Change[]
   return [{ kind: "node", action: "create", object }, ...waiting, ...doubtNodes(backup)];
 }
 
-/** The restore replaces the nodes that are not ready, and may ask before the new leader's first write has marked them. */
+/**
+ * Marks the ready nodes as UNKNOWN. The off-site restore replaces the nodes that are not ready, and may read their
+ * states before the new leader's first write has marked them.
+ */
 function doubtNodes({ tables }: Backup): readonly Change[] {
   const ready = [...tables.view.node.all()].filter((one) => one.status?.state === NodeState.READY);
   return ready.map((node) => {
@@ -150,7 +165,10 @@ function noteRestore({ view }: Tables, { timeMs, offsite: given }: Successor): r
   });
 }
 
-/** The volumes have changed since, so a restore or a recovery that was under way must not be repeated. */
+/**
+ * Fails the unfinished operations on volumes. The volumes have changed since the backup, so a restore or a recovery
+ * that was under way must not be repeated.
+ */
 function endOperations({ view }: Tables, timeMs: number): readonly Change[] {
   const open = [...view.dataOperation.all()].filter(({ phase }) => phase < Phase.SUCCEEDED);
   return open.map((operation) => {
@@ -184,13 +202,14 @@ function endLogins({ view }: Tables): readonly Change[] {
 export function restoreTables(backup: Backup, successor: Successor): number {
   const { tables, origin } = backup;
   const { certificate, timeMs, offsite } = successor;
-  // A second restore of the backup continues above the first, which has made less than one write in each millisecond.
+  // Adding the backup's age in milliseconds puts a second restore of the same backup above all indexes of the first,
+  // which has made less than one write per millisecond.
   const index = origin.index + INDEX_GAP + Math.max(0, Math.floor(timeMs - origin.takenAtMs));
   const apply = (changes: readonly Change[]): void => {
     const result = tables.apply(changes, { index, timeMs });
     assert(!("code" in result), "a state that keeps the rules takes these changes");
   };
-  // By itself, because the other changes may write the same services.
+  // Applied separately, because the other changes may write the same services.
   apply(endRequests(tables));
   apply([
     ...(offsite ? addNewNode(backup, certificate) : takeOverNode(backup, certificate)),

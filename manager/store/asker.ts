@@ -4,7 +4,10 @@ import type { Asker } from "../../proto/generated.ts";
 /** The origin of a transaction: a call, or the signal of the manager's own work. */
 export type Occasion = Call | AbortSignal;
 
-/** A call by a part of the manager, for decisions that should appear in the record of changes. */
+/**
+ * A call by a part of the manager, for decisions that should appear in the record of changes, the managers' audit
+ * trail.
+ */
 export function decidedBy(part: string, signal: AbortSignal): Call {
   return { signal, caller: { nodeId: "", role: "manager", clusterId: "", addr: "", verb: part } };
 }

@@ -1,4 +1,7 @@
-/** Which schedule saves which volume, and in which set (docs/backups.md). */
+/**
+ * Which backup schedule saves which volume, and in which set (docs/backups.md). A set is one backup of volumes that are
+ * saved together, like a snapshot in restic. A copy is a local volume on one node.
+ */
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { dueAt } from "../../lib/schedule.ts";
@@ -79,14 +82,20 @@ function bySeniority(a: CopyUse, b: CopyUse): number {
   return ageOf(a) - ageOf(b) || (nameOf(a.service) < nameOf(b.service) ? -1 : 1);
 }
 
-/** Those who decide how a copy is saved: its writers of the oldest writer's team, or else its readers of the oldest one's. */
+/**
+ * The users of a copy who decide how it is saved: its writers, or its readers if nobody writes to it. Of those, only
+ * the ones in the same team as the oldest count.
+ */
 function ownersAmong(users: readonly CopyUse[]): readonly CopyUse[] {
   const writers = users.filter(({ isWritten }) => isWritten);
   const sorted = (writers.length > 0 ? writers : users).toSorted(bySeniority);
   return sorted.filter(({ service }) => ownerOf(service.spec) === ownerOf(sorted[0]?.service.spec));
 }
 
-/** The schedule of a reader, or of another team, would copy the files while they are written. */
+/**
+ * Whether one of the users who decide on the copy has its own schedule. That of a reader, or of another team, does not
+ * count: it would copy the files while they are written.
+ */
 function hasOwnSchedule(users: readonly CopyUse[]): boolean {
   return ownersAmong(users).some(({ service }) => service.spec?.volumeBackup);
 }
@@ -132,7 +141,10 @@ function divided(copies: readonly (readonly CopyUse[])[]): readonly PlannedSet[]
   return [...bySet.values()].map((uses) => setOf(headOf(uses[0]), uses));
 }
 
-/** Answers for one state of the store. It remembers what it has worked out, since many services may share a volume. */
+/**
+ * Answers questions about backup coverage for one state of the store. It caches its results, since many services may
+ * share a volume.
+ */
 export class Coverage {
   readonly #view: StoreView;
   /** By service: the sets of all services that it is linked to through volumes. */
@@ -169,7 +181,10 @@ export class Coverage {
     );
   }
 
-  /** The time of the oldest among the latest backups that have the service's volumes; 0 if it makes a set itself, or one has none. */
+  /**
+   * When other services' sets last saved this service's volumes: the oldest of their latest backups. 0 if the service
+   * makes a set itself, or one of those services has no backup yet.
+   */
   savedByOthersAtMs(service: Service): number {
     const times = this.setsWith(service).map(({ service: saver }) =>
       saver.id === service.id ? 0 : (saver.backupStatus?.madeAtMs ?? 0),
@@ -177,7 +192,10 @@ export class Coverage {
     return times.length > 0 ? times.reduce((a, b) => Math.min(a, b)) : 0;
   }
 
-  /** Since when the service's schedule counts. For the swarm's, that is not before the service had a volume, or another service's set last saved it. */
+  /**
+   * The time from which the service's schedule counts. For the swarm's schedule, that is not before the service first
+   * had a volume, nor before another service's set last saved it.
+   */
   setAtMs(service: Service): number {
     if (service.spec?.volumeBackup) return service.backupScheduleSetAtMs;
     const [cluster] = this.#view.cluster.all();
@@ -204,11 +222,15 @@ export class Coverage {
     return rule === DEFAULT_RULE ? Math.max(dueMs, this.#defaultStartsAtMs(nowMs)) : dueMs;
   }
 
-  /** The service with the `BackupStatus.not_copied` of now. Since its backup, nodes may have left, and replicas moved. */
+  /**
+   * The service with `BackupStatus.not_copied` brought up to date, which says why a backup exists only on its volume's
+   * own node. Since the backup, nodes may have left, and replicas moved.
+   */
   withPresentStatus(service: Service): Service {
     const status = service.backupStatus;
     if (!status) return service;
-    // A node that is only silent will return with its sets, and has a finding of its own.
+    // A node that is down, but was neither removed nor evicted, still counts: it will return with its sets, and
+    // `swarm doctor` reports its absence separately.
     const isMember = (id: string): boolean => {
       const node = this.#view.node.get(id);
       return !isLost(node) || Boolean(node?.status?.absence);
@@ -239,7 +261,7 @@ export class Coverage {
   }
 
   /**
-   * What the service's spec does not show; null if there is nothing.
+   * The facts about the service's backups that its spec does not show; null if there are none.
    * @param isForMember leaves out the names of other teams' services
    */
   of(service: Service, nowMs: number, isForMember: boolean = false): BackupCoverage | null {
@@ -281,7 +303,10 @@ export class Coverage {
     };
   }
 
-  /** The default schedule does not pause a replica that has only caches and logs. */
+  /**
+   * Whether all users of the copy can start without it, as with caches and logs. The default schedule does not pause a
+   * replica that has only such volumes.
+   */
   #isDisposable(copy: VolumeCopy | undefined): boolean {
     return copy !== undefined && isDisposableCopy(copy, volumeLookupOf(this.#view));
   }
@@ -313,7 +338,8 @@ export class Coverage {
     const open = [...groupBy(uses, copyOf).values()]
       .filter((users) => users.every(isLocal) && !hasOwnSchedule(users))
       .map((users) => users.filter(({ service }) => !service.spec?.volumeBackup));
-    // Own schedules also save the open copies that they mount, but that does not count as their backup.
+    // The "open" copies are those left to the swarm's schedule. A service with its own schedule also saves the open
+    // copies that it mounts, but that does not count as their backup.
     const openIds = new Set(open.flat().map(copyOf));
     const ownSets = [...services.values()]
       .filter(({ spec }) => spec?.volumeBackup)

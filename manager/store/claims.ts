@@ -8,7 +8,10 @@ export interface Refusal {
   readonly details?: ErrorDetails;
 }
 
-/** The claims of an object: its leases, and the objects it refers to. */
+/**
+ * The claims of an object: its leases (resources that only one object may hold, such as a port or an address), and the
+ * objects it refers to.
+ */
 export interface Claims {
   readonly owner: string;
   readonly leases: readonly string[];

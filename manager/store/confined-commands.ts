@@ -3,8 +3,9 @@ import type { AccessRequest } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 
 /**
- * `ask` with the confinement of its command. An operator's is confined even in a process that is not, such as an admin's.
- * So is one in the spec of a confined service, whose earlier tasks may still run.
+ * `ask` with the confinement of its command: for the process runtime, the node runs it only under an account that an
+ * admin has granted. The command of an operator (a role below admin) is confined even in a task that is not, such as an
+ * admin's. So is a command from the spec of a confined service, whose earlier, unconfined tasks may still run.
  */
 export function withConfinement(
   view: StoreView,

@@ -8,7 +8,10 @@ import type { Store } from "./store.ts";
 import type { StoreEvent, StoreView } from "./tables.ts";
 import type { Isolation } from "./isolation.ts";
 
-/** While an object is set aside, its own timer may be overdue. This keeps the controller from spinning on it. */
+/**
+ * The shortest wait between two calls of `act` while an object that has failed is set aside for a later retry. That
+ * object's own timer may be overdue, and the controller would spin on it.
+ */
 const FAILING_WAIT_MS_MIN = 250;
 
 /** The store, and those of the base modules that a part of the manager uses. */
@@ -25,9 +28,12 @@ export type WithStore<Used extends keyof BaseModules = keyof BaseModules> = Pick
 export interface Controller {
   /** The kinds of objects it watches. Events of other kinds neither mark nor wake it. */
   readonly kinds: readonly Kind[];
-  /** The objects that it fails for. `act` is called again when one of them is due. */
+  /**
+   * The objects for which the controller has failed, and that it skips until their retry. `act` is called again when
+   * one of them is due.
+   */
   readonly isolation?: Isolation;
-  /** Marks such an object again. Without it, `act` has to find the work itself. */
+  /** Marks an object again whose retry is due. Without it, `act` has to find the work itself. */
   retry?(id: string): void;
   /**
    * Marks everything in the initial state that needs work. `wake` triggers another `act`, for controllers that also

@@ -6,13 +6,16 @@ import type { Directory, DirectoryUse, ReplicaDirectory } from "../../proto/gene
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Beyond this many records, a new one replaces the oldest that no service needs. Those that locate data go last. */
+/**
+ * Beyond this many records of bind-mounted directories, a new one replaces the oldest that no service needs. Records
+ * that say where data is are replaced last.
+ */
 const DIRECTORIES_MAX = 10_000;
 
-/** Further replicas are known only from their tasks. */
+/** The most replicas whose nodes are recorded for one directory. Further replicas are known only from their tasks. */
 const REPLICAS_MAX = 1_000;
 
-/** Further directories that replicas each have for themselves are not recorded for a node. */
+/** The most directories that are recorded for one node as those of which each replica has its own. */
 const SEPARATE_MAX = 1_000;
 
 /** The nodes of the swarm that have, or have had, a network file system at `path`. */

@@ -1,4 +1,8 @@
-/** Reads from the store which tasks of a handover's source service must keep running for its sites and ports. */
+/**
+ * Reads from the store which tasks of a handover's source service must keep running. In a handover, the source keeps
+ * serving a site (a domain of the proxy) or an ingress port, called an item, until the target service that a deployment
+ * gave it to is ready.
+ */
 import { overlappingKeys, writtenKeys } from "../../model/data/bind-sources.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { carries, siteOrPortText, isOpen } from "../../model/handover.ts";

@@ -47,7 +47,10 @@ export class Isolation {
     return due;
   }
 
-  /** Whether one object can be the cause of `error`, and the failure would be reported. */
+  /**
+   * Whether the error can be confined to one object: one object can be its cause, and the failure would be reported as
+   * a fault.
+   */
   mayContain(error: unknown): boolean {
     const isFault = natureOf(error) === "fault" && !(error instanceof InvariantError);
     return isFault && this.#modules.faults !== undefined;
@@ -59,7 +62,8 @@ export class Isolation {
     const { faults, log } = this.#modules;
     const work = { ...this.#work, id };
     const times = Math.max(faults?.failed(work, error) ?? 0, (this.#times.get(id) ?? 0) + 1);
-    // Ever more rarely, but again after the journal has dropped the first line.
+    // Log only the 1st, 2nd, 4th, 8th … failure: ever more rarely, but again after the system journal has dropped the
+    // first line.
     if (Number.isInteger(Math.log2(times)))
       log?.error({ ...work, times, err: error }, "a loop fails for one object; the others go on");
     this.#times.set(id, times);
@@ -73,7 +77,10 @@ export class Isolation {
     this.#modules.faults?.passed({ ...this.#work, id });
   }
 
-  /** The result of `step`; undefined if the object is set aside, or is now. A step makes its changes last. */
+  /**
+   * The result of `step`; undefined if the object is already set aside, or is set aside because `step` throws. `step`
+   * must make its changes last, so that a failure leaves none behind.
+   */
   attempt<T>(id: string, step: () => T): T | undefined {
     if (this.has(id)) return undefined;
     try {

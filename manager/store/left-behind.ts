@@ -1,4 +1,7 @@
-/** Keeps what must outlast a service or its spec. The store adds this to every transaction, so no writer can forget it. */
+/**
+ * Keeps what must outlast a service or its spec: the password and IP allowlist of sites that it gives up, and the
+ * record of its damaged backups. The store adds this to every transaction, so no writer can forget it.
+ */
 import { DAMAGED_COPIES_MAX } from "../../model/backup-damage.ts";
 import { formerSitesAfter, type ServiceChanges } from "../../model/former-sites.ts";
 import { make } from "../../proto/codec.ts";

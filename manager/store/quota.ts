@@ -54,7 +54,7 @@ function chargeOf(spec: ServiceSpec | null, nodes: number): Readonly<Amounts> {
 export function usageOf(view: StoreView, team: string): Readonly<Amounts> {
   const total = { ...NOTHING };
   for (const { spec, stepOf } of view.service.by("team", team)) {
-    // An init step is free, like the surge of an update.
+    // The job of an init step, such as a migration, is not charged, like the surge of an update.
     if (stepOf !== "") continue;
     const charge = chargeOf(spec, view.node.size);
     for (const resource of QUOTA_RESOURCES)
@@ -68,7 +68,7 @@ export function limitedTeam(view: StoreView, spec: ServiceSpec | null): Team | u
   return team?.spec?.quota.length ? team : undefined;
 }
 
-/** By team, the {@link usageOf} one state. */
+/** Caches the result of {@link usageOf} by team, for one state of the store. */
 export type Usages = Map<string, Readonly<Amounts>>;
 
 /**
@@ -88,7 +88,8 @@ export function usagesBefore(
   const before = chargeOf(ownerOf(stored) === team ? stored : null, view.node.size);
   const after = chargeOf(spec, view.node.size);
   for (const resource of QUOTA_RESOURCES) used[resource] += before[resource] - after[resource];
-  // A maximum cannot be undone. The service's own makes each of its increases count.
+  // The team's priority is a maximum over its services, so one service cannot be subtracted from it. Use the service's
+  // own earlier priority, so that each increase of it counts.
   return new Map([[team, { ...used, priority: before.priority }]]);
 }
 

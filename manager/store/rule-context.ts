@@ -37,7 +37,10 @@ export function otherServersOf(view: StoreView, service: Service): readonly Task
   return [...near].filter(({ serviceId }) => serviceId !== service.id);
 }
 
-/** Whether `own`, the service of `server`, is gone or has given up files that `service` wants, on any node. */
+/**
+ * Whether `own`, the service of the database task `server`, is gone or stopped, or its spec no longer has database
+ * files that `server` uses and `service` wants. Nodes are not compared.
+ */
 export function hasGivenUp(
   own: Service | null | undefined,
   server: Task,
@@ -53,7 +56,8 @@ export function hasGivenUp(
 /** Whether `server` was told to start on the files that `task` has on its node, and no label allows both. */
 function occupiesFiles(view: StoreView, server: Task, task: Task): boolean {
   if (task.nodeId === "" || server.desiredState === TaskState.READY) return false;
-  // The scheduler keeps all other pairs apart.
+  // The scheduler keeps two servers apart, unless the other was told to stop or one of them is a job. Only those pairs
+  // are checked here.
   if (isWanted(server) && !server.jobIteration && !task.jobIteration) return false;
   const [ours, theirs] = [task, server].map(({ serviceId }) => view.service.get(serviceId)?.spec);
   if (mayShareFiles(ours?.annotations, theirs?.annotations)) return false;
@@ -67,7 +71,8 @@ function occupiesFiles(view: StoreView, server: Task, task: Task): boolean {
 }
 
 /**
- * What the stop rule knows about `service` in `view`. Only the orchestrator starts tasks, and adds what delays them.
+ * The context in which the stop rule (model/stop-rule.ts) decides whether tasks of `service` may stop or start. It has
+ * no delays for starts: only the orchestrator starts tasks, and adds them itself.
  * @param nowMs given by those who stop tasks. Forecasts leave it out, and trust a node as soon as it is back.
  */
 export function ruleContextOf(
@@ -78,7 +83,7 @@ export function ruleContextOf(
   const node = (id: string): Node | undefined => view.node.get(id);
   const [cluster] = view.cluster.all();
   const graces = gracesOf(cluster);
-  // Most callers never ask, and a large service is not read for them.
+  // Computed on first use: most callers never ask, and it reads all running tasks of the service.
   let available: Set<SlotId> | undefined;
   const down: SlotId[] = [];
   let hasUnconfirmed: boolean | undefined;

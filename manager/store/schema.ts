@@ -290,12 +290,15 @@ export const SCHEMAS = {
     indexes: {
       volume: { keysOf: (copy: VolumeCopy) => [volumeKey(copy)], isSame: () => true },
       node: { keysOf: (copy: VolumeCopy) => [copy.nodeId], isSame: () => true },
-      /** The image volumes, by `OWNER.SLOT`. */
+      /**
+       * The volumes that only an image declares (image volumes), by the start of their names: `OWNER.SLOT`, where
+       * `OWNER` is the service's name before any rename.
+       */
       imageReplica: {
         keysOf: ({ name }: VolumeCopy) => [replicaInName(name)].filter(Boolean),
         isSame: () => true,
       },
-      /** The current ones with files, by `OWNER`. */
+      /** The current image volumes that have files, by `OWNER`. */
       filledImageOwner: {
         keysOf: (copy: VolumeCopy) => (hasImageFiles(copy) ? [ownerInName(copy.name)] : NONE),
         isSame: (a: VolumeCopy, b: VolumeCopy) => hasImageFiles(a) === hasImageFiles(b),
@@ -332,7 +335,7 @@ export const SCHEMAS = {
         keysOf: ({ spec }: Service) => [...new Set(sitesOf(spec).map(({ name }) => name))],
         isSame: isSameSpec,
       },
-      /** By the wildcards that are, or would cover, its names. */
+      /** By the wildcard names (`*.example.com`) that its sites have, or that would cover their names. */
       siteWildcard: {
         keysOf: ({ spec }: Service) => [
           ...new Set(sitesOf(spec).map(({ name }) => wildcardOf(name))),

@@ -1,4 +1,7 @@
-/** The guards that compare a service with other services. Each write of a user passes them, and so does an automatic rollback. */
+/**
+ * The checks that compare a service with other services. Each write of a user must pass them, and so must an automatic
+ * rollback.
+ */
 import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
 import { rivalKeysOf } from "../../contract/database-files.ts";
 import { secondServers, type ServiceState } from "../../contract/second-server.ts";
@@ -22,7 +25,10 @@ export interface WriteKind {
   readonly plannedStack?: string | undefined;
 }
 
-/** A detached run that has failed stays for its logs, and a job stays until it is run again. */
+/**
+ * Whether the service is a one-off run or a job whose tasks have all ended. Both stay stored: a detached run that has
+ * failed for its logs, and a job until it is run again.
+ */
 function isEndedRun(view: StoreView, { id, isOneOff, spec, jobStatus }: Service): boolean {
   if (!isOneOff && (!jobStatus || spec?.schedule)) return false;
   const tasks = [...view.task.by("service", id)];
@@ -139,9 +145,11 @@ export function checkServiceWrites(tx: Transaction, kind: WriteKind = {}): void 
 }
 
 /**
- * The kinds of database and the sites whose services get other specs. Two transactions that have one in common must not be checked on the same state.
- * Nor may two requests be recorded on the same state, whose version is their ID. Nor may two create the record of one host name,
- * since the second would be refused.
+ * Keys for the transactions that must not be in flight together, because each is checked against a state without the
+ * other:
+ * - the kinds of database and the sites of the services whose specs change;
+ * - any new stop, start, restart or removal request, because its ID is the version of the state;
+ * - the host names whose record is created, since the second creation would be refused.
  */
 export function guardedKeysOf(tx: Transaction): readonly string[] {
   const created = tx.changes.filter(
@@ -153,7 +161,8 @@ export function guardedKeysOf(tx: Transaction): readonly string[] {
     const [spec = null, before = null] = [service?.spec, stored?.spec];
     if (spec === before) return [];
     const sites = [...sitesOf(spec), ...sitesOf(before)].map(({ name }) => `site ${name}`);
-    // Only the kind is common to a template and all the names that it may give.
+    // The key is the kind of database and not the volume's name, because that may be a template, which can expand to
+    // the name in another service.
     return [...new Set(databasesOf({ spec }).map(({ kind }) => kind)), ...sites];
   });
   return [

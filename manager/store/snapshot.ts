@@ -13,7 +13,7 @@ const SLICE_OBJECTS = 250;
 /** The contents of a snapshot apart from the objects. */
 export interface SnapshotPoint {
   readonly index: number;
-  /** See {@link Tables.changeHash}. */
+  /** The last hash in the record of changes, the managers' audit trail. See {@link Tables.changeHash}. */
   readonly changeHash: string;
 }
 

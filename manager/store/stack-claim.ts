@@ -6,7 +6,10 @@ import type { Proposal } from "./transaction.ts";
 const hasStack = (change: Change): change is Extract<Change, { kind: StackKind }> =>
   STACK_KINDS.some((kind) => kind === change.kind);
 
-/** Refuses a team's addition to the stack of another owner. It runs on apply, so only one of two concurrent claims succeeds. */
+/**
+ * Refuses a team's addition of an object to a stack that has another owner. It runs when the entry is applied, so of
+ * two teams that take a stack's name concurrently, only one succeeds.
+ */
 export function checkStackClaim({ changes, team }: Proposal, view: StoreView): Refusal | undefined {
   if (team === "") return undefined;
   for (const change of changes.filter(hasStack)) {

@@ -39,7 +39,9 @@ const DIGESTS_MAX = 128;
 export const TRANSACTION_BYTES_MAX = 4 << 20;
 
 export interface Recorder {
-  /** Hash of the last line, including everything recorded so far. */
+  /**
+   * Hash of the last line in the record of changes, the managers' audit trail. It covers everything recorded so far.
+   */
   readonly hash: string;
   /** Records a commit while it is applied. After a restart, the commits since the last snapshot are passed again. */
   note(commit: Commit): void;
@@ -57,7 +59,10 @@ export interface StoreModules extends Pick<BaseModules, "clock" | "random"> {
 export type Proposer = Pick<RaftNode, "propose" | "status">;
 
 interface Pending {
-  /** Undefined if only a part of the proposal was written. The entry is then decoded as on the other managers. */
+  /**
+   * Undefined if fields that some manager cannot store were left out of the entry. The entry is then decoded as on the
+   * other managers.
+   */
   readonly proposal: Proposal | undefined;
   outcome: "open" | "done" | Refusal;
 }
@@ -74,13 +79,16 @@ interface Entry extends Pick<Pending, "proposal"> {
  * when they are applied, with the same result on every manager, so any number of them may be in flight.
  */
 export class Store implements StateMachine {
-  /** See `StoreModules.baseline`. */
+  /** The fields that every manager can store, whatever its version. */
   readonly baseline: ReadonlySet<FieldKey>;
   readonly #clock: Clock;
   readonly #origin: number;
   readonly #recorder: Recorder | undefined;
   readonly #pending = new Map<number, Pending>();
-  /** By their {@link guardedKeysOf}, the ends of the proposals in flight. */
+  /**
+   * By their {@link guardedKeysOf}, promises that resolve when the proposals in flight have ended. A transaction with
+   * one of these keys waits, and is then built again.
+   */
   readonly #guarded = new Map<string, Promise<void>>();
   readonly #listeners = new Set<(commit: Commit) => void>();
   readonly #fanout = new Fanout<Commit>();
@@ -89,12 +97,15 @@ export class Store implements StateMachine {
   #version = 0;
   #sequence = 0;
   #proposer: Proposer | undefined;
-  /** The end of the transaction that is being built in slices. */
+  /** Resolves when the transaction that is being built in slices lets other writes go on. */
   #building: Promise<void> | undefined;
   /** The members of the Raft group for which `#unstorable` was computed. */
   #members: RaftStatus["members"] | undefined;
   #unstorable: Unstorable = new Map();
-  /** The end of {@link WIND_DOWN_MS}, monotonic. Every manager tracks it, because any may become leader next. */
+  /**
+   * The end of {@link WIND_DOWN_MS}, monotonic: until then, the manager's own writes are accepted although its disk is
+   * nearly full. Every manager tracks it, because any may become leader next.
+   */
   #windDownEnd = -Infinity;
 
   constructor({ clock, random, recorder, baseline = BASELINE_FIELDS }: StoreModules) {
@@ -222,7 +233,10 @@ export class Store implements StateMachine {
     if (events.length > 0) this.#publish({ version: index, events, timeMs: 0, askedBy: null });
   }
 
-  /** What is not written yet. An operation whose stored form needs such a field must not begin. */
+  /**
+   * The fields that are not written yet, because some manager's version cannot store them. An operation whose stored
+   * form needs one of them must not begin.
+   */
   unstorableFields(): Unstorable {
     return this.#proposer ? this.#unstorableNow(this.#proposer.status()) : new Map();
   }
@@ -256,12 +270,14 @@ export class Store implements StateMachine {
         let step = runSlice(steps, this.#clock);
         while (!step.done) {
           this.#building = (pause ??= Promise.withResolvers()).promise;
-          // With `turn`, the writes would also wait for all other work in slices.
+          // A timer instead of `clock.turn()`, which takes turns with all other sliced work: the writes that are
+          // blocked meanwhile would wait for that work too.
           await wait(new Promise((resolve) => this.#clock.after(0, resolve)));
           if (this.#version !== version) break;
           step = runSlice(steps, this.#clock);
         }
-        // A proposal in flight was applied. Those run out, unless another manager makes them.
+        // A proposal in flight was applied, so the transaction must be built again. On the leader that cannot recur for
+        // ever, since new writes wait for this one. On another manager it could.
         if (!step.done) {
           if (this.#proposer?.status().leading) continue;
           throw new SwarmError("not-leader", "this manager is not the leader");
@@ -289,7 +305,10 @@ export class Store implements StateMachine {
     }
   }
 
-  /** A proposal may be applied after its caller has given up, so its keys are held until its own end. */
+  /**
+   * Commits `tx`, and blocks other transactions with one of `keys` meanwhile. A proposal may be applied after its
+   * caller has given up, so the keys are held until the proposal itself has ended.
+   */
   #commitGuarded(
     tx: Transaction,
     keys: readonly string[],
@@ -305,7 +324,10 @@ export class Store implements StateMachine {
     return signal ? abortable(outcome, signal) : outcome;
   }
 
-  /** The entry for `tx`; undefined if nothing of it can be stored. Throws if it is too large, or if `isAsked` and a field is held back. */
+  /**
+   * The entry for `tx`; undefined if nothing of it can be stored. Throws if it is too large, or if `isAsked` and it has
+   * a field that some manager cannot store yet.
+   */
   #encode(tx: Transaction, isAsked: boolean, occasion?: Occasion): Entry | undefined {
     const proposer = this.#proposer;
     if (!proposer) throw unavailable("this manager has not started yet");

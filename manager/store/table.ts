@@ -50,7 +50,10 @@ export function versionOf(object: Identified): number {
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
-/** Managers that have applied the same entries agree on when each object was last written. So the content is not read. */
+/**
+ * Hashes an object's id, version and time of update. Managers that have applied the same entries agree on those, so the
+ * content is not read.
+ */
 export function hashOf({ id, meta }: Identified): number {
   let hash = FNV_OFFSET;
   for (let at = 0; at < id.length; at++) hash = Math.imul(hash ^ id.charCodeAt(at), FNV_PRIME);
@@ -131,7 +134,7 @@ export class Table<T extends Identified> implements TableView<T> {
     return first;
   }
 
-  /** `web (k2j3h4k5j6h7), …` */
+  /** Lists the matches for an error message: `web (k2j3h4k5j6h7), …` */
   #listed(matches: readonly T[]): string {
     const labels = matches.slice(0, MATCHES_SHOWN_MAX).map((object) => {
       const id = shortId(object.id);

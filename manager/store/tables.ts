@@ -97,8 +97,8 @@ export class Tables {
   readonly #claims = new ClaimTable();
   readonly view: StoreView;
   /**
-   * The last hash in the record of changes at the time of the snapshot from which the tables were loaded; empty =
-   * unknown.
+   * The last hash in the record of changes (the managers' audit trail) at the time of the snapshot from which the
+   * tables were loaded; empty = unknown.
    */
   changeHash = "";
 
@@ -143,7 +143,7 @@ export class Tables {
   /**
    * In the deployment of a stack only the end state counts, so that two services can exchange a port or a site. Its
    * services therefore release their claims before any takes new ones. Other transactions are checked change by change,
-   * as the managers do that cannot store a stack.
+   * to get the same result as managers of older versions, which cannot store a stack.
    */
   #releaseFirst(changes: readonly Change[]): readonly Claims[] {
     if (!changes.some(({ kind }) => kind === "stack")) return [];

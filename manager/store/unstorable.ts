@@ -18,7 +18,10 @@ import { fromProto, toStoreObject } from "./transaction.ts";
 /** The fields and kinds of objects that some managers cannot store, with the names of those managers. */
 export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
-/** Messages and fields that the leader adds to a user's request. The user has not asked for them, so they are left out. */
+/**
+ * Messages and fields that the leader adds to a user's request. The user has not asked for them, so if a manager cannot
+ * store them, they are left out instead of causing a refusal.
+ */
 const LEADERS_OWN: ReadonlySet<string> = new Set([
   "AccessToken.creator",
   "TokenCreator",
@@ -86,7 +89,8 @@ export function inUse(
   // Tasks only contain copies of their services' specifications.
   for (const kind of KINDS.filter((one) => one !== "task"))
     for (const object of view[kind].all()) {
-      // The leader records a directory's use again when the task next starts.
+      // These records do not count as in use, since losing one is harmless: the leader records a directory's use again
+      // when the task next starts.
       if ("lastUse" in object && object.lastUse) continue;
       const specified = "spec" in object ? { spec: object.spec } : object;
       const kept = "overlayEncryption" in object && { overlayEncryption: object.overlayEncryption };
@@ -102,7 +106,7 @@ export function inUse(
   return used;
 }
 
-/** What else a user has to know, for the fields that older scripts may set too. */
+/** Wording and further advice for the refusal of certain fields, which older scripts may set too. */
 const REMARKS: Readonly<Record<string, { readonly what: string; readonly advice: string }>> = {
   "ClusterSpec.makesNoBackups": {
     what: "switching the swarm's backups off",

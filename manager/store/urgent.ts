@@ -34,8 +34,8 @@ function freesSpace(change: Change, view: StoreView): boolean {
 }
 
 /**
- * Whether a transaction may free disk space. The record of a stack only accompanies the removal of its services, and so
- * do the writes of `left-behind.ts`.
+ * Whether a transaction may free disk space. Writes that only accompany a removal are ignored: the stack's record, and
+ * the site and cluster records that `left-behind.ts` updates when a service is removed.
  */
 export function windsDown(changes: readonly Change[], view: StoreView): boolean {
   const removesService = changes.some((one) => one.kind === "service" && one.action === "remove");

@@ -32,13 +32,14 @@ export function directoriesOn(
     .filter(({ node, replicas }) => [node, ...replicas].some((place) => place?.nodeId === nodeId))
     .map(({ id }) => id)
     .toSorted();
-  // What a global service writes is the node's own, and a replica on the node is reported with its directories.
-  // A service that runs only elsewhere says nothing about the data on this node.
+  // Leave out the directories of services that belong on this node: what a global service writes is the node's own, and
+  // a replica on the node is reported with its directories. A service that runs only elsewhere says nothing about the
+  // data on this node.
   const present = new Set(
     [...view.task.by("node", nodeId)].filter(isLive).map((one) => one.serviceId),
   );
   const node = view.node.get(nodeId);
-  // By its constraints, since a drain ends its task.
+  // Judged by the service's constraints and not by its tasks, since a drain ends the task.
   const isGlobalHere = ({ spec }: Service): boolean =>
     spec?.mode === "global" &&
     node !== undefined &&

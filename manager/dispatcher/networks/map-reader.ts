@@ -13,7 +13,7 @@ interface Subscription {
 
 /**
  * Tracks what one node was sent in one stream, and creates the messages that bring it up to date. A change passes
- * through the readers of up to a thousand nodes, so the usual one neither looks anything up by id nor allocates.
+ * through the readers of up to a thousand nodes, so the usual path neither looks anything up by id nor allocates.
  */
 export class MapReader {
   readonly #nodeId: string;
@@ -32,7 +32,7 @@ export class MapReader {
     this.#nextNumber = nextNumber;
   }
 
-  /** Whether the node has yet to acknowledge the last messages. It gets no others until then. */
+  /** Whether the node has yet to acknowledge the last messages. It gets no further messages until then. */
   get isWaiting(): boolean {
     return this.#awaited !== undefined;
   }
@@ -88,7 +88,10 @@ export class MapReader {
         mapLog.tracker.reach(progress, sent, mapLog.revision);
   }
 
-  /** The usual case: only one map has changes, which are sent to all nodes in the same message. */
+  /**
+   * The usual case: only one map has changes, so the node gets the same message object as all other nodes at its
+   * revision. Undefined in any other case.
+   */
   #shared(): readonly NetworkMapMessage[] | undefined {
     if (this.#isFirst || this.#hasDropped) return undefined;
     let only: Subscription | undefined;

@@ -8,7 +8,7 @@ const LARGE_CHANGES = 100;
 
 export interface MapStreamOptions {
   readonly reader: MapReader;
-  /** Looks up the maps that the node follows. */
+  /** Looks up the maps that the node follows. A map lists the nodes, tasks and services of one overlay network. */
   readonly findMapLogs: () => readonly OverlayMapLog[];
   readonly clock: Clock;
   /** Called when the node gets no more messages. */

@@ -43,8 +43,8 @@ export interface NetworkMapsModules extends WithStore<"clock" | "random"> {
 }
 
 /**
- * Sends nodes the maps of the overlays they use, and tells a node whether the others know about its tasks. The maps
- * are built from the store when a node first asks for them.
+ * Sends nodes the maps of the overlays they use (each lists one network's nodes, tasks and services), and tells a node
+ * whether the others know about its tasks. The maps are built from the store when a node first asks for them.
  */
 export class NetworkMaps implements NetworkMapsApi {
   readonly #modules: NetworkMapsModules;

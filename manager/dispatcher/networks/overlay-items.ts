@@ -45,7 +45,10 @@ export type OverlayItem =
   | { readonly item: "task"; readonly task: OverlayTask }
   | { readonly item: "service"; readonly service: OverlayService };
 
-/** The kinds of items on a map in addition to the network itself. */
+/**
+ * The kinds of items on a map, the description of an overlay network that nodes are sent, in addition to the network
+ * itself.
+ */
 export type ItemKind = Exclude<OverlayItem["item"], "network">;
 
 const NO_PORTS: readonly PortConfig[] = [];
@@ -151,8 +154,9 @@ export function isServing({ status, desiredState }: Task): boolean {
 }
 
 /**
- * Whether the task gets the traffic of other services while none serves. In Compose a name leads to a container as soon as
- * it runs, and health checks rely on that when they call their own service or a peer.
+ * Whether a task that is still starting gets traffic from other services while no task of its service serves. That
+ * applies in Compose mode: in Compose a name leads to a container as soon as it runs, and health checks rely on that
+ * when they call their own service or a peer.
  */
 export function mayServeEarly(task: Task): boolean {
   if (stateOf(task) !== TaskState.STARTING || task.desiredState > TaskState.COMPLETE) return false;
@@ -167,7 +171,7 @@ export function isSuspect({ status, description }: Node): boolean {
 /** Whether a service, by its id, has a task that serves on a node that is not suspect. */
 export type ServesElsewhere = (serviceId: string) => boolean;
 
-/** Creates that predicate for one state of the store, with cached results. */
+/** Creates a `ServesElsewhere` predicate for one state of the store, with cached results. */
 export function servesElsewhere(view: StoreView): ServesElsewhere {
   const known = new Map<string, boolean>();
   const find = (serviceId: string): boolean => {
@@ -196,8 +200,9 @@ function isReached(
 }
 
 /**
- * Whether `network` is the proxy's, which the task joins only for its sites. There, services have only their ids as
- * names: other names would lead their peers to an address that is closed to them.
+ * Whether `network` is that of the swarm's HTTPS proxy, and the task joins it only so that the proxy can serve the
+ * task's sites (domains). There, services have only their ids as names: other names would lead their peers to an
+ * address that is closed to them.
  */
 function isForSites(task: TaskSpec | null | undefined, network: OverlayNetwork): boolean {
   return task?.networks.some(({ target, forSites }) => forSites && target === network.id) ?? false;
@@ -257,7 +262,7 @@ export function isBesideMesh(task: Task): boolean {
 
 /**
  * The ports of the service that every node answers. Ports that a handover still routes to their former service are left
- * out.
+ * out: after a deployment moves a port, the former service keeps it until the new one is ready.
  */
 function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortConfig[] {
   const ports = ingressPorts(endpoint?.ports);
@@ -269,8 +274,8 @@ function meshPorts({ id, endpoint }: Service, view: StoreView): readonly PortCon
 }
 
 /**
- * The item of a handover's source service: `own`, plus the virtual address and the ports that still lead to it. Nodes
- * see an ordinary service.
+ * The item of a handover's source, the service that is giving up a site or port: `own`, plus the virtual address and
+ * the ports that still lead to it. Nodes see an ordinary service.
  */
 function handoverSourceOn(
   network: OverlayNetwork,
@@ -329,7 +334,10 @@ function serviceOn(
   };
 }
 
-/** The share of connections for the new tasks of a release, while old tasks still run. */
+/**
+ * During an update in steps (`skep.update.steps`), the share of connections for the new tasks while old tasks still
+ * run.
+ */
 function releaseOn(service: Service): OverlayRelease | null {
   const perCent = currentShare(service);
   const lastGoodVersion = service.previousSpecVersion?.index;

@@ -53,13 +53,19 @@ export class OverlayMapLogs {
   readonly #mapLogs = new Map<string, OverlayMapLog>();
   /** Services with ports in ingress mode, which every node answers. */
   readonly #published = new Set<string>();
-  /** The source services of handovers whose ports still lead to them. */
+  /**
+   * The services that still get the traffic of ports which a deployment has given to another service, because that one
+   * is not ready yet (a handover).
+   */
   readonly #handoverSources = new Set<string>();
   readonly #networks = new Set<string>();
   readonly #nodes = new Set<string>();
   /** Nodes whose state changed, which affects all of their tasks. */
   readonly #changedNodes = new Set<string>();
-  /** Nodes whose tasks get traffic only while no others can serve. */
+  /**
+   * Nodes that are disconnected, and may be lost or shutting down. Their tasks get traffic only while no others can
+   * serve.
+   */
   readonly #suspectNodes = new Set<string>();
   /** Services to check for whether their tasks on suspect nodes, or their starting tasks, should get traffic. */
   readonly #servicesToRecheck = new Set<string>();
@@ -238,7 +244,10 @@ export class OverlayMapLogs {
     if (wasInUse !== this.#published.size > 0) this.#isForAll = true;
   }
 
-  /** Marks the source service and all possible targets together, so that a port moves in one update. */
+  /**
+   * Marks the service that gives up a port together with all services that may receive it, so that the port moves in
+   * one update.
+   */
   #markHandover({ change, object, old }: Event<"handover">): void {
     const { id } = object;
     const ingress = this.#mapLogs.get(this.#ingressId);

@@ -30,7 +30,7 @@ export class RevisionTracker {
   #lowest = Infinity;
   #late = 0;
 
-  /** One for each node that follows the map and has asked for it. */
+  /** One listener for each node that follows the map and has opened a stream for it. */
   get listeners(): Iterable<Listener> {
     return this.#listeners.values();
   }

@@ -22,8 +22,8 @@ function hostNameOf(task: Task, node: Node | undefined): string {
 }
 
 /**
- * The names of a task on an overlay; the first is its own. A container that joined the network has those that its node
- * reported last, and until then its first name and `aliases`.
+ * The DNS names of a task on an overlay; the first is the task's name. A standalone container that joined the network
+ * has the names that its node reported last, and until then its task's name and `aliases`.
  */
 export function namesOf(
   task: Task,

@@ -11,22 +11,25 @@ import { uncheckedOnSilent } from "../unchecked.ts";
 /** How long a finding must last before it is reported, unless a rule below gives it longer. */
 const PATIENCE_MS = 30_000;
 
-/** For a crash loop. Its finding begins only with the second failure and stays for a minute after a recovery, so a longer wait would filter nothing out. */
+/**
+ * The delay for a crash loop. Its finding begins only with the second failure and stays for a minute after a recovery,
+ * so a longer wait would filter nothing out.
+ */
 const CRASH_LOOP_MS = 10_000;
 
-/** For a node that has announced its absence. */
+/** The delay for a node that has announced a shutdown, or a restart of swarmd. */
 const ANNOUNCED_MS = 5 * 60_000;
 
-/** For a service without a running task during its update. */
+/** The delay for a service without a running task during its update. */
 const UPDATING_MS = 10 * 60_000;
 
-/** For the differing versions of a rolling upgrade. */
+/** The delay for the differing versions of a rolling upgrade. */
 const UPGRADING_MS = 60 * 60_000;
 
 /** Each manager reports these itself, because there is no leader. */
 const LEADERLESS = new Set(["quorum-lost", "no-leader"]);
 
-/** Checked only on the node that is asked. */
+/** Findings that are checked only on the node that runs the checks. For other nodes, their absence proves nothing. */
 const OF_OWN_NODE = new Set(["engine-in-swarm", "listener-waits"]);
 
 /** Findings that a rolling update causes. A stuck update is paused, which is another finding. */
@@ -43,7 +46,9 @@ export interface AlertInput {
   isChecked(finding: Finding): boolean;
 }
 
-/** The input about the quorum for a manager that has a leader. */
+/**
+ * The input for a manager that has a leader: it resolves that manager's earlier findings about a lost quorum or leader.
+ */
 export const QUORUM_HOLDS: AlertInput = {
   findings: [],
   patienceMs: () => PATIENCE_MS,
@@ -115,8 +120,8 @@ function patienceIn(facts: Facts): AlertInput["patienceMs"] {
     if (home !== undefined) return announced.has(home) ? ANNOUNCED_MS : 0;
     // A stop for a backup is planned, and never reported. If it lasts too long, its level rises above a note.
     if (Code === "tasks-missing" && Level === "note" && copied.has(ID)) return Infinity;
-    // A stop, start or removal in progress was requested by a user. It is reported only if it is stuck, which makes it
-    // broken.
+    // A stop, start or removal in progress was requested by a user. It is reported only if it is stuck, which raises
+    // its level to `broken`.
     if (Code === "request-unfinished" && Level === "warning") return Infinity;
     if (Code === "version-differs") return UPGRADING_MS;
     if (announced.has(ID) || (Code === "quorum-at-risk" && isManagerExpected)) return ANNOUNCED_MS;

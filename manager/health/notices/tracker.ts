@@ -5,7 +5,10 @@ import type { AlertInput } from "./alert-input.ts";
 /** How long a finding must be gone before it is resolved. It doubles each time the finding returns, up to the maximum. */
 const QUIET_MS = { first: 30_000, max: 16 * 60_000 };
 
-/** A finding that was absent this long must last its full delay (its patience) again before it is reported. */
+/**
+ * A finding is reported only after it has lasted for some time (its patience). If it was absent this long, it must last
+ * that full time again.
+ */
 const FADE_MS = 60_000;
 
 /** A finding that was absent this long no longer counts as recurring. */
@@ -45,7 +48,9 @@ function keyOf({ Code, Subject: { Kind, ID, Name } }: Finding): string {
   return `${Code} ${Kind} ${ID || Name}`;
 }
 
-/** The wait of a replica for its data changes between these codes when its task is replaced. */
+/**
+ * The finding about a replica that waits for its data changes between these codes when the replica's task is replaced.
+ */
 const OF_WAITS: ReadonlySet<string> = new Set(["task-on-down-node", "tasks-unscheduled"]);
 
 /** The key of the finding, or that of the open notice which has reported the same wait under its other code. */
@@ -56,7 +61,10 @@ function keyAmong(open: ReadonlyMap<string, Notice>, finding: Finding): string {
   return keys.find((key) => open.get(key)?.Cause === finding.Cause) ?? keyOf(finding);
 }
 
-/** A site shows only its worst problem, so one that has given way to another is not resolved. */
+/**
+ * A site (a domain that the proxy serves) shows only its worst problem. So a reported problem that a `broken` one has
+ * displaced is hidden, not resolved.
+ */
 function isHidden(told: Finding, { findings }: AlertInput): boolean {
   const isOfSite = ({ Code, Subject }: Finding): boolean =>
     /^(site|proxy)-/.test(Code) && Subject.ID === told.Subject.ID;
@@ -142,7 +150,7 @@ export class Tracker {
     return course;
   }
 
-  /** Only the time between two examinations that agree is counted. */
+  /** Records that the finding is present. Time counts only if it was also present in the previous examination. */
   #seen(key: string, { Level }: Finding, part: number): Course {
     const course = this.#courseOf(key, true);
     const counted = course.isPresent ? part : 0;

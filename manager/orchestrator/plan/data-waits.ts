@@ -38,8 +38,8 @@ function bindingNow(ctx: ServiceContext, slot: Slot): BoundTask {
 }
 
 /**
- * Replaces a task that cannot get to its data: the records now name another node, or the node is drained, has been
- * unreachable for too long, or has no room.
+ * Replaces a task that cannot get to its data: the volume records name another node than the task is bound to, or the
+ * node is drained, has been unreachable for too long, or has no room.
  */
 export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find((one) => one.nodeId === "" && isBound(one));
@@ -61,10 +61,11 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
     if (volumeNodeId !== task.volumeNodeId || volumeWait !== task.volumeWait) return replace(false);
   }
   const host = ctx.node(task.volumeNodeId);
-  // Files in the image volumes of another replica do not bind this replica to the node.
+  // Files in another replica's image volumes (those that its image declares with `VOLUME`) do not bind this replica to
+  // the node.
   const hasOthers = isSticky(ctx.service) || storageOf(ctx.service.spec?.task).kind === "node";
   const stays = staysWithImageData(ctx, imageVolumes) || (hasOthers && staysWithData(ctx));
-  // The scheduler decides about a binding to a node that was removed.
+  // If the node that the task is bound to was removed, the scheduler decides whether the task may run elsewhere.
   if (!host || stays) return draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   const until = mayReturnTo(ctx, host) ? refusedUntil(ctx, slot, task, host) : ctx.now;
   if (ctx.now < until) return draft.wake(until);
@@ -92,8 +93,9 @@ export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): voi
 }
 
 /**
- * Replaces a successor that was prepared on another node while the replica's image volumes were empty, if they have files
- * now. A program such as Redis saves when it stops, and the stop rule starts no successor before the node has reported that stop.
+ * Replaces a successor that was prepared on another node while the replica's image volumes were empty, if they have
+ * files now. A program such as Redis saves when it stops, and the stop rule (model/stop-rule.ts) starts no successor
+ * before the node has reported that stop.
  */
 export function returnToImageData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find((one) => one.desiredState === TaskState.READY && !hasEnded(one));

@@ -98,7 +98,7 @@ export class Draft {
     return this.#awaitsRunning;
   }
 
-  /** Raises the change limit for a plan that has to read that many slots. The size limit is unchanged. */
+  /** Raises the change limit for a plan that has to read `slots` slots. The size limit is unchanged. */
   widenFor(slots: number): void {
     this.#changesMax = Math.max(this.#changesMax, Math.floor(slots / SLOTS_PER_CHANGE));
   }
@@ -126,7 +126,7 @@ export class Draft {
     slot.wanted = [...slot.wanted, task];
   }
 
-  /** Replaces `old`, a wanted task of `slot`, with `task`, the new state of the same task. */
+  /** Replaces `old`, a wanted task of `slot` (one that should run), with `task`, the new state of the same task. */
   replace(slot: Slot, old: Task, task: Task): void {
     assert(isWanted(task), "only `end` stops a task");
     this.#touch(slot);

@@ -36,8 +36,8 @@ export const SHUTDOWN_START_WAIT_MS = 60_000;
 export const DRAIN_ATTEMPTS_MAX = 5;
 
 /**
- * Moves running tasks away from nodes that are drained, shut down or no longer meet their constraints. `unsettled` has
- * the slots that may have such tasks. Each task gets a successor first, and stops when the stop rule
+ * Moves running tasks away from nodes that are drained, shut down or no longer meet their constraints. Only the slots
+ * in `unsettled` are checked for them. Each task gets a successor first, and stops when the stop rule
  * (model/stop-rule.ts) allows it. The wait for a successor is limited, so that the node becomes empty. Only
  * `skep.min-available` keeps a task running for longer.
  */

@@ -36,7 +36,8 @@ export function planEnforceNode(view: StoreView, node: Node, now: number): reado
   for (const task of tasks) {
     const service = view.service.get(task.serviceId);
     const spec = awaitsUpdate(task, service) ? task.spec : (service?.spec?.task ?? task.spec);
-    // A task that is only prepared does not count: it may be waiting to take over the resources of another task.
+    // A task that is only prepared (desired state READY) does not count: it may be waiting to take over the resources
+    // of another task.
     const needsRoom = task.desiredState !== TaskState.READY;
     const fits =
       nodeFits(node, spec?.placement?.constraints ?? []) && (!needsRoom || take(room, task));
@@ -53,8 +54,8 @@ function awaitsUpdate({ specVersion }: Task, service: Service | undefined): bool
 }
 
 /**
- * Whether the stop rule allows a rejection. The successor of a rejected task starts while the node is still stopping
- * the task, which is unsafe for a task that writes data. `planDrain` moves such tasks instead.
+ * Whether the stop rule (model/stop-rule.ts) allows a rejection. The successor of a rejected task starts while the node
+ * is still stopping the task, which is unsafe for a task that writes data. `planDrain` moves such tasks instead.
  */
 function mayBeRejected(task: Task, service: Service | undefined, view: StoreView): boolean {
   if (!service || isJob(service.spec)) return true;

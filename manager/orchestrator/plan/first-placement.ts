@@ -15,7 +15,7 @@ import type { ServiceContext } from "./service-context.ts";
 /** How long a service waits for the nodes' reports on new bind sources. */
 const REPORTS_WAIT_MS = 3_000;
 
-/** A stack counts as deployed when none of its services was created for this long. */
+/** A stack counts as fully deployed when none of its services was created for this long. */
 const STACK_QUIET_MS = 1_000;
 
 /** How long a new service waits for the rest of its stack, and for a linked service to get a node. */
@@ -35,7 +35,7 @@ export function awaitsPlacementFacts(ctx: ServiceContext, view: StoreView): bool
  * replicas would go to the node that answers first.
  */
 function awaitsReports({ service, now, timeline }: ServiceContext, view: StoreView): boolean {
-  // An update that has begun has waited already.
+  // If an update has begun, the service has waited for the reports already.
   if (service.updateStatus) return false;
   if (now >= timeline.at(service.meta?.updatedAtMs ?? 0) + REPORTS_WAIT_MS) return false;
   const paths = reportedPathsOf(service);
@@ -59,7 +59,8 @@ function awaitsLinked(ctx: ServiceContext, view: StoreView): boolean {
   const isOlder = (other: Service): boolean =>
     ageOf(other) === ageOf(service) ? other.id < service.id : ageOf(other) > ageOf(service);
   if (linked.some((other) => isNew(other) && isOlder(other))) return true;
-  // The services of a stack are created one by one, and a later one may link two earlier ones.
+  // The services of a stack are created one by one. A later one may share data with two earlier ones, which then have
+  // to run on one node.
   const stackOf = ({ spec }: Service): string | undefined => spec?.annotations?.labels[STACK_LABEL];
   const isLinkable = storageOf(service.spec?.task).kind === "node" || machineGroupOf(service);
   if (!stackOf(service) || !isLinkable) return false;

@@ -19,7 +19,10 @@ import { awaitDeadline, earlyEnd, type PlanOfUpdate, type UpdateFailure } from "
 import { endedAsMeant } from "../../../model/completion.ts";
 
 export interface FirstTaskMonitor {
-  /** While it is `due`, the update may begin one slot. While it is `under way`, the update may begin no further slot. */
+  /**
+   * `due`: the update may start replacing one slot. `under way`: it may start on no further slot. `over`: this limit
+   * has ended.
+   */
   readonly state: "due" | "under way" | "over";
   readonly failure?: UpdateFailure | undefined;
 }
@@ -74,7 +77,10 @@ function lifeMs({ node, timeline, now }: ServiceContext, task: Task): number {
   return Math.min(timeline.between(settledAtMs, endMs), timeline.between(backAtMs, endMs));
 }
 
-/** Failures from before the update do not count, so that a user can try a release again. */
+/**
+ * The latest crash among `tasks`. Failures from before the update do not count, so that a user can deploy the same spec
+ * again.
+ */
 function crashIn(
   { service, timeline }: ServiceContext,
   tasks: readonly Task[],

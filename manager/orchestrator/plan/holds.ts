@@ -21,15 +21,15 @@ import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): boolean {
   const { service } = ctx;
   for (const { slot: number, nodeId, isReleased } of service.holds) {
-    // Slot 0 is the hold of a global service. It gets here only while the service is stopped, so no task has to stop or
-    // start.
+    // A hold on slot 0 belongs to a global service. Its holds get here only while the service is stopped, so no task
+    // has to stop or start.
     if (number === 0) continue;
     const slot = slotAt(slots, BY_NUMBER, number);
     // `minimum: 0`, because `skep.min-available` was checked when the hold was taken, and a user may have overruled it
     // then.
     for (const task of isReleased ? [] : slot.wanted)
       stop(ctx, slot, { cause: "copy", task, minimum: 0 }, draft);
-    // A hold may be released before its task was ever stopped.
+    // A hold may be released before its task was ever stopped. The slot then needs no new task.
     if (!isReleased || slot.wanted.length > 0) continue;
     const at = contextAt(ctx, slot);
     const { notes, ...binding } = bindReleased(at, historyOf(at, slot), { slot: number, nodeId });

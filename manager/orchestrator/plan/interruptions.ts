@@ -1,4 +1,4 @@
-/** When to replace a task that was interrupted by its node. */
+/** When to replace a task that its node has interrupted, as when the node's Docker Engine or disk has failed. */
 import { EVICTION_INTERVAL_MS } from "../../../contract/eviction-rate-limit.ts";
 import { hasEngineFailed } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
@@ -12,7 +12,7 @@ export const INTERRUPTION_WAIT_MS = 2_000;
 
 /**
  * When to replace an ended task, or to check it again; 0 = now. While its node's engine is down, the task waits as it
- * would for a silent node.
+ * would for a node that does not answer.
  */
 export function replaceableAt(ctx: ServiceContext, task: Task): number {
   if ((task.status?.interruption ?? Interruption.NONE) === Interruption.NONE) return 0;

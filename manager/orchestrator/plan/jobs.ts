@@ -27,7 +27,8 @@ export function planReplicatedJob(
   const { spec } = ctx.service;
   assert(spec?.mode === "replicatedJob", "a replicated job");
   const run = presentRun(ctx, slots, BY_NUMBER, draft);
-  // An init step is never repeated or moved: the user decides whether half a migration may run again.
+  // The job of an init step (such as a migration before a service starts) is never repeated or moved: the user decides
+  // whether half a migration may run again.
   if (ctx.service.stepOf === "") planRestarts(ctx, run.values(), draft);
   // An init step that waits for its data has not begun, so it may follow that data to another node.
   else if (mustWait(ctx)) for (const slot of run.values()) endDataWait(ctx, slot, draft);

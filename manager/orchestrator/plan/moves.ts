@@ -82,7 +82,8 @@ function follow(
 ): boolean {
   const task = slot.wanted.find(isMoving);
   const successor = slot.wanted.find(({ origin }) => task && origin?.movedTaskId === task.id);
-  // If the slot has another wanted task, a drain or an update is already replacing the task, and takes precedence.
+  // If the slot has another task that should run, a drain or an update is already replacing the task, and takes
+  // precedence.
   if (!task || !successor) return slot.wanted.length > 1;
   if (isAvailable(successor) || hasEnded(successor)) return true;
   const isPlaced = stateOf(successor) >= TaskState.ASSIGNED;

@@ -34,7 +34,7 @@ import { contextOf, type ServiceContext } from "./service-context.ts";
 
 /** How often a step's job is polled. Events of the job do not trigger a plan for the service that waits for it. */
 const CHECK_MS = 500;
-/** How long a step may run, unless the service has `skep.update.deadline`. */
+/** How long an init step may run, unless the service has `skep.update.deadline`. */
 export const STEP_MS_MAX = 3_600_000;
 /** Number of specs that a rollback can return to without running their steps again. */
 const PASSED_MAX = 32;

@@ -15,8 +15,9 @@ import { type Slot } from "./slot.ts";
 import { giveUp } from "./stops.ts";
 
 /**
- * Decides between a task on a lost node and its provisional replacement. If the provisional replacement runs first, it takes over. If the node is back
- * first, the provisional replacement is removed and the original stays.
+ * Decides between a task on a lost node and its provisional replacement, which was created without stopping that task.
+ * If the replacement runs first, it takes over. If the node is back first, the replacement is removed and the original
+ * stays.
  */
 export function followProvisional(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const provisional = slot.wanted.find(isProvisional);

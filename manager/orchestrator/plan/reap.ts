@@ -54,8 +54,8 @@ export function slotOf(view: StoreView, task: Task): Iterable<Task> {
 }
 
 /**
- * The task to keep because it records which node has the slot's volumes. Needed if the service is sticky, or if the
- * swarm's volume records do not cover the slot yet.
+ * The task to keep because it records which node has the slot's volumes. Needed if the service is sticky (its replicas
+ * stay on their nodes), or if the swarm's volume records do not cover the slot yet.
  */
 function volumeRecordOf(
   slot: readonly Task[],

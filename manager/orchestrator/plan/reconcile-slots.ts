@@ -40,9 +40,9 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
 }
 
 /**
- * Cancels a successor that waits for a stop that will never come. In a slot that the update has not reached, a task
- * whose spec lies between the last good one and the current one counts as outdated, but only a drain would stop it.
- * Must run after the restarts, which need the successor if the task's node is lost.
+ * Cancels a successor that waits for a stop that will never come. In a slot that the update has not reached, a task may
+ * have a spec that is newer than the last good one but is not the current one. It counts as outdated, but only a drain
+ * would stop it. Must run after the restarts, which need the successor if the task's node is lost.
  */
 function cancelUnneeded(previousSpecContext: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
@@ -64,12 +64,16 @@ function cancelUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   if (draft.full || slot.wanted.every((one) => ctx.isDirty(one))) return;
   const task = predecessorIn(slot);
   if (!task) return restoreRelease(ctx, slot, draft);
-  // Once paused, a rollback follows `--update-order`, so a successor that was made to start first may wait for a stop.
+  // Once a rollback is paused, it follows `--update-order`. So a successor that was created start-first may have to
+  // wait for its predecessor's stop, and is then cancelled too.
   if (!ctx.isDirty(task) || startsFirst(ctx, "update", task)) return;
   if (ctx.previousSpecContext || !isLeaving(ctx, task)) cancelSuccessor(slot, task, draft);
 }
 
-/** Brings the old release back if its task has ended during the update, and the new one could not even be prepared. */
+/**
+ * Gives the slot a task of the previous spec again, if its old task has ended during the update and the new one could
+ * not even be prepared.
+ */
 function restoreRelease(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const last = newestOf([...slot.past, ...slot.wanted], hasStarted);
   const isUnprepared = (task: Task): boolean =>

@@ -17,7 +17,11 @@ import {
   type Service,
 } from "../../../proto/generated.ts";
 
-/** How long the gates of a release (its command and metric checks) may stay undecided before the release fails. */
+/**
+ * How long the gates of a release may stay undecided before the release fails. A release is an update that may go in
+ * steps, each of which gives a share of the slots the new spec. Its gates are a command and a metric check that must
+ * pass before it continues.
+ */
 export const GATES_WAIT_MAX_MS = 300_000;
 
 /** The next action of a release whose current tasks are all running. */

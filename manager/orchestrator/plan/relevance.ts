@@ -15,9 +15,10 @@ import { ChangeKind, TaskState, type Node, type Task } from "../../../proto/gene
 import type { StoreEvent } from "../../store/tables.ts";
 
 /**
- * Whether a change of a task may change the plan of its service. The states before RUNNING do not matter, and
- * RUNNING only if the plan waits for it: otherwise the whole service would be planned again for each of thousands
- * of tasks. A new node matters only if it is down or has to be vacated, or the task waits for it to start.
+ * Whether a change of a task may change the plan of its service. The states before RUNNING do not matter, and RUNNING
+ * only if the plan waits for it: otherwise the whole service would be planned again for each of thousands of tasks. The
+ * assignment of a node matters only if that node is down, drained or shutting down, or the task needs a node before it
+ * may start.
  */
 export function isTaskChange(
   { old, object: task, change }: StoreEvent & { readonly kind: "task" },
@@ -49,8 +50,8 @@ export function isTaskChange(
 function isPreparationStep(old: Task, task: Task): boolean {
   const state = stateOf(task);
   if (state === TaskState.NEW) return old.status?.err !== task.status?.err;
-  // A task with writable storage also needs a node before it starts, because its abandoned predecessor may still run
-  // there.
+  // A task with writable storage also needs a node before it starts, because it may be assigned to a node that was
+  // given up as lost, on which its predecessor still runs.
   const awaitsNode = needsNodeToStart(task) || storageOf(task.spec).isWritable;
   if (awaitsNode && old.nodeId !== task.nodeId) return true;
   return state === TaskState.READY && stateOf(old) !== state;

@@ -31,8 +31,8 @@ export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: 
 /**
  * Brings the number of slots to `replicas`. New slots take the lowest free numbers; surplus slots are removed from the
  * end of the order of {@link bySeniority}. A slot never changes its number. Slots with a hold, which are stopped for
- * work on their data, are left out. Adding slots does not read the steady ones, because a large service grows in many
- * transactions.
+ * work on their data, are left out. Adding slots does not read the steady ones (whose only task needs no action),
+ * because a large service grows in many transactions.
  * @returns a function that lists the remaining slots
  */
 function planScale(
@@ -42,8 +42,9 @@ function planScale(
   draft: Draft,
 ): () => readonly Slot[] {
   const held = new Set(ctx.service.holds.map(({ slot }) => slot));
-  // A pinned hold without a node belongs to a replica that was not running. It counts towards `replicas` only if there
-  // is room, and never causes a live replica to be removed.
+  // A pinned hold without a node belongs to a replica that was not running, and only keeps it from starting while its
+  // volumes are replaced. That replica counts towards `replicas` only if there is room, and never causes a live replica
+  // to be removed.
   const idle = ctx.service.holds.filter(({ isPinned, nodeId }) => isPinned && nodeId === "");
   const liveMax = Math.max(0, replicas - held.size + idle.length);
   const dead = new Set<Slot>();
@@ -89,8 +90,9 @@ export function isAtScale({ slots, others }: ServiceSlots, replicas: number): bo
 }
 
 /**
- * Whether `slot` counts towards the replicas: it has a wanted task, was only stopped, or its last task must not be
- * restarted. During a rollback that last task has to be complete, so that the slot is filled again.
+ * Whether `slot` counts towards the replicas: it has a task that should run, its service was stopped and has been
+ * started again, or its last task must not be restarted. During a rollback that last task has to be complete, so that
+ * the slot is filled again.
  */
 function holdsPlace(slot: Slot, service: Service): boolean {
   if (slot.wanted.length > 0 || awaitsStart(slot, service)) return true;

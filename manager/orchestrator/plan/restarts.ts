@@ -31,7 +31,7 @@ import { endedAsMeant } from "../../../model/completion.ts";
 
 /**
  * Replaces every wanted task that has ended, has to leave its node or has waited long enough for it, as far as the
- * restart policy allows.
+ * restart policy allows. A task is "wanted" until it is told to stop.
  */
 export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
@@ -53,8 +53,8 @@ function replace(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const [going, waiting] = dueAndNot(ctx, slot, draft);
   const healthy = slot.wanted.some((task) => takesOver(ctx, slot, task, going));
   for (const task of going) {
-    // The stop rule may keep a preempted task for availability. The stop is then tried again when another task starts
-    // running.
+    // The stop rule (model/stop-rule.ts) may keep a preempted task for availability. The stop is then tried again when
+    // another task starts running.
     if (!task.preemption || isAbandoned(ctx, task)) giveUp(ctx, slot, task, draft);
     else if (!stop(ctx, slot, { cause: "preemption", task }, draft)) return;
   }

@@ -61,7 +61,10 @@ export interface ServiceContext extends TaskSource, BindingContext, StoredRuleCo
   readonly evictionDelays: () => ReadonlyMap<string, number>;
   /** The service's unmet dependencies. `dependencyWait` describes the first of them. */
   readonly unmet: readonly Unmet[];
-  /** Why the store would refuse the given state of the service, or which site it would leave open; empty if neither. */
+  /**
+   * Why the store would refuse the given state of the service, such as a site that it would leave without its password
+   * or IP allowlist; empty if neither.
+   */
   readonly refusal: (service: Service) => string;
   /** The context for slots that keep the previous spec until the update reaches them; undefined if there are none. */
   readonly previousSpecContext: ServiceContext | undefined;
@@ -115,8 +118,8 @@ export function contextOf(
 }
 
 /**
- * Whether the current spec is unproven: it waits for an init step or a dependency, its first task is being monitored,
- * or its update has failed.
+ * Whether the current spec is unproven: it waits for an init step or a dependency, its update tries one task first and
+ * is not over, or its update has failed.
  */
 function isUnproven({ service, unmet }: ServiceContext): boolean {
   if (awaitsSteps(service) || unmet.some(({ holdsRelease }) => holdsRelease)) return true;
@@ -161,7 +164,8 @@ export function contextAt(ctx: ServiceContext, slot: Slot): ServiceContext {
 
 /**
  * Whether the slot has a task of the current specification, or had one that failed. If its task was shut down, for
- * example by a drain, another slot may have taken its place in the share.
+ * example by a drain, another slot may have taken its place among those that the update's current step allows to have
+ * the new spec.
  */
 function isReached({ isDirty }: ServiceContext, slot: Slot): boolean {
   if (slot.wanted.length > 0) return slot.wanted.some((task) => !isDirty(task));
@@ -175,8 +179,8 @@ export function goalOf({ service }: ServiceContext): TaskState {
 }
 
 /**
- * Whether `task` runs on a node that it has to leave, and may stay until the stop rule lets it go. Tasks of jobs may not
- * stay: their work would be done twice.
+ * Whether `task` runs on a node that it has to leave, and may stay until the stop rule (model/stop-rule.ts) lets it go.
+ * Tasks of jobs may not stay: their work would be done twice.
  */
 export function isLeaving(ctx: ServiceContext, task: Task): boolean {
   return stateOf(task) === TaskState.RUNNING && isMisplaced(ctx, task);
@@ -200,8 +204,9 @@ export function isOccupied(ctx: ServiceContext, slot: Slot): boolean {
 }
 
 /**
- * The task that ran in `slot` when its node was lost, if a provisional replacement is replacing it. It stays wanted until the provisional replacement
- * runs, because a task that was told to stop can never resume.
+ * The task that ran in `slot` when its node was lost, if it is to get a provisional replacement: one that takes over
+ * only if it runs before that node is back. The task is not told to stop until then, because a task that was told to
+ * stop can never resume.
  */
 export function originalIn(ctx: ServiceContext, slot: Slot): Task | undefined {
   const [task, other] = slot.wanted.filter((one) => !isProvisional(one));

@@ -79,7 +79,7 @@ export function groupTasks(tasks: Iterable<Task>, rule: SlotRule): Map<SlotKey, 
   return groups;
 }
 
-/** The task created last; of two created together, the one still wanted. */
+/** The task created last; of two created together, the one that should still run. */
 export function newestTask(slot: Slot): Task | undefined {
   return newestOf(slot.wanted) ?? newestOf(slot.past);
 }

@@ -23,7 +23,10 @@ import { noteWait, OLD_TASK_WAIT_MS, predecessorIn } from "./stops.ts";
  */
 const OTHER_WRITERS_CHECK_MS = 250;
 
-/** Starts prepared tasks (desired state READY) when the stop rule allows it. A waiting task says what it waits for. */
+/**
+ * Starts prepared tasks (desired state READY) when the stop rule (model/stop-rule.ts) allows it. A waiting task says
+ * what it waits for.
+ */
 export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
     for (const task of slot.wanted) {
@@ -43,7 +46,7 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
 
 /**
  * Whether the task already records the current dependency wait. After {@link releaseToPreempt}, it has the reason but
- * not the `held` flag.
+ * not the `held` flag, which marks a task as waiting for a dependency.
  */
 function isMarkedWaiting(ctx: ServiceContext, task: Task): boolean {
   return task.origin?.reason.includes(ctx.dependencyWait) === true && waitsForDependency(task);
@@ -96,10 +99,12 @@ function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void 
   }
   if (!isWithoutRoom)
     return draft.replace(slot, task, { ...task, origin, desiredState: goalOf(ctx) });
-  // The preflight task has its image and may start, but has no room. Replace it with a task that preempts others, and
-  // gets their room when they have stopped.
+  // This is a preflight task: one with a priority, which was assigned to a full node only to show that it can be
+  // prepared. It has its image and may start, but has no room. Replace it with a task that preempts others, and gets
+  // their room when they have stopped.
   const { volumeNodeId, volumeWait, traceparent } = task;
-  // The preempting task needs a node before it starts if it is provisional or has writable storage.
+  // The preempting task needs a node before it starts if it has writable storage, or is provisional (it replaces a task
+  // on a lost node only if it runs before that node is back).
   const state =
     isProvisional(task) || storageOf(task.spec).isWritable ? TaskState.READY : goalOf(ctx);
   const preempting = newTask(ctx, slot, state, originAfterPreflight(origin));

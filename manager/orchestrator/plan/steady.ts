@@ -15,14 +15,17 @@ import {
 import { TaskState } from "../../../proto/generated.ts";
 import type { Slot, Slots, Steady, SteadyGroup } from "./slot.ts";
 
-/** Slots of a service, with the steady ones grouped, so that a plan checks each group only once. */
+/**
+ * Slots of a service, with the steady ones grouped, so that a plan checks each group only once. A slot is steady if its
+ * only task is starting or running, and needs no action.
+ */
 export interface SortedSlots {
   readonly all: readonly Slot[];
   readonly groups: Iterable<SteadyGroup>;
   readonly others: Iterable<Slot>;
   /**
-   * Additional slots that count towards a release's share but are not changed: those of a global service on paused
-   * nodes.
+   * Additional slots that count towards the share of updated slots in an update in steps, but are not changed: those of
+   * a global service on paused nodes.
    */
   readonly resting?: readonly Slot[];
   /** Additional slots that keep the last good spec during a release in steps: those of a global service on nodes that the new spec excludes. */

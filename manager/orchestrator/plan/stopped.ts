@@ -38,7 +38,7 @@ export function finishStop(ctx: ServiceContext, { slots }: ServiceSlots, draft: 
   return hasFound;
 }
 
-/** Whether the slot has had no task since its service was started. */
+/** Whether the service was stopped and started again, and the slot has had no task since. */
 export function awaitsStart(slot: Slot, service: Service): boolean {
   if (slot.wanted.length > 0 || service.starts === 0) return false;
   const last = newestTask(slot);

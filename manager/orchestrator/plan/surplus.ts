@@ -19,8 +19,9 @@ import { markStopsFirst, predecessorIn, stop, cancelSuccessor } from "./stops.ts
 const NO_ROOM = "stop-first: no node has room for it next to task";
 
 /**
- * Reduces each slot to one wanted task, the successor, which is up to date. Tasks that do not run end at once, and
- * running ones when the successor serves. Those that have to stop earlier are left to the update or the drain.
+ * Reduces each slot to one task that should run: the successor, which is up to date. Of the others, those that do not
+ * run end at once, and running ones when the successor serves. Those that have to stop before their successor starts
+ * are left to the update or the drain.
  */
 export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
@@ -33,7 +34,10 @@ export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: D
   }
 }
 
-/** A task that was to stop first stays after all: its successor is gone, or the drain or the update was taken back. */
+/**
+ * Handles a task that was marked to stop before its successor starts, but stays after all: its successor is gone, or
+ * the drain or the update was taken back.
+ */
 function keep(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   if (slot.wanted.length === 1) cancelSuccessor(slot, task, draft);
   else if (predecessorIn(slot) !== task) endOthers(ctx, slot, task, draft);
@@ -57,8 +61,8 @@ function causeOf(ctx: ServiceContext, task: Task): StopCause {
 }
 
 /**
- * Turns a start-first replacement into a stop-first one if the successor needs the room or port of its predecessor. Does
- * not apply to moves: a task is never stopped to make room for its own move.
+ * Turns a start-first replacement into a stop-first one if the successor needs the room or port of its predecessor.
+ * Does not apply to moves for rebalancing: a task is never stopped to make room for its own move.
  */
 function turnStopFirst(ctx: ServiceContext, slot: Slot, successor: Task, draft: Draft): void {
   const task = predecessorIn(slot);

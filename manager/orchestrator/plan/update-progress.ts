@@ -114,8 +114,8 @@ export function readProgress(
     else tally.addSlot(slot);
   }
   for (const slot of slots.resting ?? []) tally.noteIfAbsent(slot);
-  // The deadline of a prepared successor starts only when the slots before it are finished, so these slots are counted
-  // last.
+  // The deadline of a successor that was prepared ahead of its slot's turn starts only when the slots before it are
+  // finished, so these slots are counted last.
   const turnAt = tally.busy > 0 ? ctx.now : tally.lastDoneAt;
   for (const slot of prepared) tally.addSlot(slot, turnAt);
   if (options.triesFirst && tally.begun <= 1 && tally.waiting.size > 0) {
@@ -180,8 +180,8 @@ class Tally implements UpdateProgress {
   }
 
   /**
-   * Same as {@link addSlot} for each slot of the group, but reads the tasks only if the group's properties do not
-   * suffice.
+   * Same as {@link addSlot} for each slot of a group of alike slots, but reads the tasks only if the group's properties
+   * do not suffice.
    */
   addGroup(group: SteadyGroup): void {
     const { update, settledAtMs, hasPast, slots } = group;

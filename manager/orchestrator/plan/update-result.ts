@@ -35,7 +35,10 @@ export interface UpdateFailure {
   readonly text: string;
   /** Whether the task did not run within the deadline. */
   readonly overdue: boolean;
-  /** Whether the task is overdue because the stop rule does not allow its predecessor to stop. @default false */
+  /**
+   * Whether the task is overdue because the stop rule (model/stop-rule.ts) does not allow its predecessor to stop.
+   * @default false
+   */
   readonly isBlockedByStopRule?: boolean;
 }
 
@@ -145,7 +148,8 @@ function judge(
   if (settledAtMs !== 0 && isWanted(task) && isUnready(task))
     return judgeUnready(ctx, slot, task, plan);
   if (settledAtMs !== 0) return { doneAt: timeline.at(settledAtMs) };
-  // The task was on a lost node and has no successor. If the slot is outdated, the update starts it again.
+  // The task was on a lost node and has no successor. If the slot is outdated, it counts as not reached, so that the
+  // update begins it again.
   if (!isWanted(task)) return isOutOfDate(ctx, slot) ? undefined : { doneAt: timeline.at(made) };
   if (isAvailable(task)) return { doneAt: noteRunning(ctx, slot, task, draft) };
   // A task that was prepared ahead has its full time from when its predecessor stops.

@@ -87,7 +87,10 @@ export function planUpdate(ctx: ServiceContext, slots: SortedSlots, draft: Draft
   } else if (isWatched(begun, progress, options, draft)) goOn(begun, progress, draft);
 }
 
-/** Delays the update until the service's init steps have succeeded, and fails it if one of them fails. */
+/**
+ * Delays the update until the service's init steps, such as migrations, have succeeded, and fails it if one of them
+ * fails.
+ */
 function awaitSteps(ctx: ServiceContext, draft: Draft): void {
   const { preStart: status, spec, previousSpec } = ctx.service;
   // The steps wait for the service's dependencies too.
@@ -114,7 +117,7 @@ function awaitDependencies(ctx: ServiceContext, options: UpdateOptions, draft: D
   if (!status || isWaiting(service)) return false;
   const unmet = ctx.unmet.find(({ holdsRelease }) => holdsRelease);
   if (!unmet) return false;
-  // A migration that is running gets as long as an init step would.
+  // A dependency that is running a migration or being updated gets as long as an init step would.
   const ownMs = (service.spec?.release?.deadlineNs ?? 0) / NS_PER_MS;
   const limitMs = Math.max(options.deadlineMs, unmet.isBusy ? ownMs || STEP_MS_MAX : 0);
   const isLate = timeline.deadline(Math.max(status.startedAtMs, unmet.sinceMs), limitMs) <= ctx.now;
@@ -150,8 +153,8 @@ function begin(ctx: ServiceContext, slots: SortedSlots, draft: Draft): ServiceCo
   const asked =
     status?.state === UpdateStatusState.UPDATING ||
     status?.state === UpdateStatusState.ROLLBACK_STARTED;
-  // While the previous spec applies, a service without slots gets no new ones. Run the update anyway, so that it
-  // completes.
+  // While the previous spec still applies to slots that the update has not reached, a service without slots gets no new
+  // ones. Run the update anyway, so that it completes.
   const isStuck =
     ctx.previousSpecContext !== undefined && slots.all.length + (slots.resting ?? []).length === 0;
   if (!asked && !isStuck && !isAnyOutOfDate(ctx, slots) && !isAnyPrepared(ctx, slots))
@@ -172,7 +175,8 @@ function decisiveFailure(
   goal: number,
   options: UpdateOptions,
 ): UpdateFailure | undefined {
-  // A slot whose old task the stop rule keeps running fails the update, whatever its failure action and ratio.
+  // If the stop rule (model/stop-rule.ts) has kept a slot's old task running past the deadline, the update fails,
+  // whatever its failure action and ratio.
   const blocked = failures.find(({ isBlockedByStopRule }) => isBlockedByStopRule);
   if (blocked || options.failureAction === UpdateConfigFailureAction.CONTINUE) return blocked;
   // A stepwise release counts only the tasks that had to be replaced so far.
@@ -308,8 +312,8 @@ function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: 
   const causes = new Map(progress.down.entries().filter(([, cause]) => cause !== ""));
   for (const slot of [...progress.preparing.keys()].sort((a, b) => a.slot - b.slot)) {
     const old = draft.full ? undefined : predecessorIn(slot);
-    // The update order may have changed to stop-first since the slot began. Without the mark, the task would stop
-    // before its successor has a node.
+    // The update order may have changed to stop-first since the slot began. Without the stop-first mark, the old task
+    // would stop before its successor has a node.
     if (old && !startsFirst(ctx, "update", old)) markStopsFirst(slot, old, draft);
     const task = predecessorIn(slot);
     if (!task || draft.full) continue;
@@ -346,7 +350,7 @@ function beginSlots(
   const mayLookAhead = (): boolean => ahead > 0 && free > -parallelism;
   if (due === 0 || (free <= 0 && !mayLookAhead())) return;
   for (const slot of progress.waiting.first(Math.min(due, free + parallelism))) {
-    // Beginning a slot that does not serve would stop its task at once.
+    // Only slots with an available task are prepared ahead: beginning any other slot would stop its task at once.
     const mayBegin = free > 0 || (mayLookAhead() && slot.wanted.some(isAvailable));
     if (!mayBegin || draft.full) break;
     beginSlot(ctx, slot, draft);
@@ -360,7 +364,8 @@ function beginSlot(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const kept = slot.wanted.find(isAvailable) ?? slot.wanted.find(isRunning);
   for (const task of slot.wanted)
     if (task !== kept) stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
-  // A task on a node that was given up is not marked: it stays wanted until its provisional replacement runs.
+  // A task on a node that was given up as lost is not marked as stop-first: it is told to stop only once its
+  // replacement runs, in case the node returns first.
   if (kept && !startsFirst(ctx, "update", kept) && kept !== originalIn(ctx, slot))
     markStopsFirst(slot, kept, draft);
   placeTask(ctx, slot, draft, updateOrigin(runningUpdate(ctx.service)));

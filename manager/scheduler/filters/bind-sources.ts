@@ -16,7 +16,10 @@ function meetsConstraints(node: Node, spec: TaskSpec | null): boolean {
   return nodeFits(node, spec?.placement?.constraints ?? []);
 }
 
-/** Only nodes that meet the constraints show that a path is to be had. */
+/**
+ * The bind sources that `node` lacks although another node has them. Only nodes that meet the constraints count as
+ * having a path.
+ */
 function missingOn(
   spec: TaskSpec | null,
   node: Node,
@@ -28,12 +31,15 @@ function missingOn(
   return missingSources(spec, node, { nodesWith: candidatesWith, directory: facts.directory });
 }
 
-/** A task of a global service has its node, which rejects it as in Docker. */
+/** A task of a global service is not filtered: its node is fixed, and rejects it as in Docker if a path is missing. */
 function missing({ spec, slot }: Task, { node, facts }: NodeInfo): readonly MissingSource[] {
   return slot === 0 ? [] : missingOn(spec, node, facts);
 }
 
-/** How the node gets a path that it lacks. If the replica has written to it elsewhere, a new directory would start it empty. */
+/**
+ * The advice on how the node gets a path that it lacks. If the replica has written to that path on another node, a new
+ * directory would start it empty, so copying is advised.
+ */
 function provision(task: Task, path: string, info: NodeInfo): string {
   const { directories, volumes } = storageOf(task.spec);
   const isData = taskMounts(task.spec).some(
@@ -68,9 +74,13 @@ export const bindSourceFilter: Filter = {
   explain: (count) => `bind source missing on ${nodes(count)}`,
 };
 
-/** A check for the first task of linked services. It accepts any node if none suits them all. */
+/**
+ * A check for the first task of linked services, which must run on one node, as when they mount the same data. It
+ * accepts the nodes that suit them all, or any node if there is none.
+ */
 function linkedCheck(task: Task, facts: ClusterFacts): (node: Node) => boolean {
-  // Moves and choices ask the filters too, about tasks that are not pending. They check each of the services themselves.
+  // The commands that move a replica or choose its data ask the filters too, about tasks that are not pending. They
+  // check each of the linked services themselves.
   const isFree = isPending(task) && task.nodeId === "" && task.volumeNodeId === "";
   const isFirst = isFree && schedulerOf(task) === "";
   const linked = isFirst
@@ -88,7 +98,7 @@ function linkedCheck(task: Task, facts: ClusterFacts): (node: Node) => boolean {
   return isPossible ? suits : () => true;
 }
 
-/** The others follow the first of several linked services to its node, so that has to suit them too. */
+/** The other linked services follow the first one to its node, so that node has to suit them too. */
 export const linkedServiceFilter: Filter = {
   name: "linked-services",
   about: "node",

@@ -1,6 +1,7 @@
 /**
- * Keeps a known database's server off the files that another one serves, of its own service or of another. The guard on specs
- * (`contract/second-server.ts`) cannot know whether servers will meet on a node, or that a node's volume is a share.
+ * Keeps the server of a known database off the files that another server uses, of its own service or of another. The
+ * check of specs (`contract/second-server.ts`) cannot know whether two servers will meet on a node, or that a node's
+ * volume is on shared storage (a share).
  */
 import { SHARES_DATA_LABEL } from "../../../contract/api/labels.ts";
 import type { ServerFiles } from "../../../contract/database-files.ts";
@@ -43,7 +44,10 @@ function excludes(server: Task, task: Task, facts: ClusterFacts): boolean {
   return !(isAwaited && facts.dependsOnJob(server.serviceId, task.serviceId));
 }
 
-/** The stop rule orders the tasks of one slot. */
+/**
+ * Whether `server` keeps the task off its files. A server in the task's own slot does not: the stop rule keeps those
+ * two from running at once.
+ */
 function areRivals(task: Task, { id, facts }: NodeInfo, server: Task, nodeId: string): boolean {
   if (areAllowed(task, server, facts)) return false;
   return server.serviceId === task.serviceId
@@ -66,8 +70,8 @@ function rivalAt(
 }
 
 /**
- * A server that may run on the task's files from any node, with `isShareOn` true for its node or for this one. One node is
- * enough: a file server has on its own disk what the others mount.
+ * A server on any node that may run on the task's files through shared storage: `isShareOn` is true for its node or for
+ * this one. One of the two is enough, since a file server has on its own disk what the others mount.
  */
 function rivalOnShare(
   task: Task,
@@ -100,12 +104,12 @@ function knownRival(task: Task, info: NodeInfo, shares: readonly string[]): Riva
   return undefined;
 }
 
-/** How a user lets both servers write. */
+/** The advice on how to let both servers write. */
 function labelFor({ server }: Rival): string {
   return `set the label ${SHARES_DATA_LABEL}=${serviceNameOf(server)}`;
 }
 
-/** How another service's server comes to an end, or the service `name` avoids it. */
+/** The advice on how to end another service's server, or how the service `name` can avoid it. */
 function endOf(server: Task, name: string, facts: ClusterFacts): string {
   const other = serviceNameOf(server);
   if (!isEnding(server, facts))
@@ -166,7 +170,7 @@ export const unreportedDirectoryFilter: Filter = {
   about: "node",
   prepare(task) {
     if (!isDatabaseServer(task)) return undefined;
-    // Usually no node is late. Then no server has to be compared with the others.
+    // Usually no node still owes its report. Then no server has to be compared with the others.
     let isAnyLate: boolean | undefined;
     return (info) => {
       const isLate = (node: Node): boolean => unreportedOn(task, info, node).length > 0;

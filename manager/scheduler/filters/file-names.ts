@@ -15,7 +15,10 @@ function hasRawNames({ readOnlyDirectories, secrets }: ContainerSpec): boolean {
 const keepsNames = ({ node: { description } }: NodeInfo): boolean =>
   description !== null && keepsRawFileNames(description);
 
-/** A node with 0.6.0 would give other names to the files of a project whose names are not UTF-8. */
+/**
+ * Accepts only upgraded nodes for a task that mounts project files whose names are not UTF-8. A node with Skep 0.6.0
+ * would give those files other names.
+ */
 export const fileNameFilter: Filter = {
   name: "file-names",
   about: "node",

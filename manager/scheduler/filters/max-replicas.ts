@@ -4,8 +4,9 @@ import { isActive, type NodeInfo } from "../node-info.ts";
 import { nameOf, type Filter } from "./filter.ts";
 
 /**
- * The replicas of the task's service on the node. For a task that could go elsewhere, that includes those which have their
- * data there and are between two tasks. If it took their place, they would have to leave that data, or wait for ever.
+ * The replicas of the task's service on the node. For a task that could go elsewhere, that includes replicas which have
+ * their data there and are waiting for their next task. If this task took their place, they would have to leave that
+ * data, or wait for ever.
  */
 function replicasOn(task: Task, info: NodeInfo): number {
   const { serviceId, slot, spec, volumeNodeId } = task;

@@ -41,7 +41,10 @@ function lackOfNetwork(task: Task, info: NodeInfo): Lack | undefined {
   return { reason, change };
 }
 
-/** The ingress network counts here: other nodes would not reach the task's published ports. */
+/**
+ * Why the node cannot encrypt, if one of the task's overlays needs that. The ingress network counts here: other nodes
+ * would not reach the task's published ports.
+ */
 function lackOfKey(task: Task, info: NodeInfo): Lack | undefined {
   const { node, facts } = info;
   const reason = lackOfEncryption(node);

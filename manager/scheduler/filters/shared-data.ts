@@ -1,7 +1,7 @@
 /**
  * Keeps replicas that share data on one node. The orchestrator binds a task to the node with that data. This filter is
  * for the tasks that were created before there was such a node, or that may leave it. Replicas that have separate
- * copies are kept off each other's instead.
+ * copies of the data are instead kept off each other's nodes.
  */
 import { nodeFits } from "../../../model/constraint.ts";
 import { isBound } from "../../../model/data/task-notes.ts";
@@ -14,13 +14,19 @@ import { isPending } from "../decision.ts";
 import { sharedKey, type NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
-/** Whether the filter may apply. Moves and choices ask about tasks that are not pending, and take all replicas along. */
+/**
+ * Whether the filter may apply. It does not for the commands that move a replica or choose its data: they ask about
+ * tasks that are not pending, and take all replicas along.
+ */
 export function mayFollowReplicas(task: Task): boolean {
   const isFree = task.nodeId === "" && !isBound(task);
   return isFree && isPending(task) && mayShareData(task);
 }
 
-/** The latest task that shows where the data is, although no replica runs there: it waits for it, or has ended meanwhile. */
+/**
+ * The latest task that shows which node has the shared data, although no replica runs there: a task that waits for that
+ * node, or one that has run and ended since `task` was created.
+ */
 function witnessOf(task: Task, sources: readonly string[], { facts }: NodeInfo): Task | undefined {
   const sinceMs = task.meta?.createdAtMs ?? Infinity;
   const shows = (other: Task): boolean =>
@@ -40,7 +46,7 @@ function homesOf(
   info: NodeInfo,
 ): readonly string[] | undefined {
   const { facts, use } = info;
-  // Unlike the store, the nodes also show the placements of this round.
+  // Read the scheduler's own state of the nodes, which unlike the store includes the placements of this round.
   const users = sources.flatMap((source) => [...use.of(sharedKey(task, source)).values()]);
   const homes = [...new Set(users.map(({ nodeId }) => nodeId))].filter((id) => {
     const node = facts.node(id);

@@ -9,7 +9,10 @@ function isElsewhere({ volumeNodeId, serviceId }: Task, { id, facts }: NodeInfo)
   return facts.isMember(volumeNodeId) || facts.waitsForVolumes(serviceId);
 }
 
-/** Accepts only the node with a replica's volumes. Once that node is removed, the volume policy decides. */
+/**
+ * Accepts only the node with a replica's volumes. Once that node is removed, the service's volume policy decides
+ * whether the replica waits or starts elsewhere without its data.
+ */
 export const stickyVolumeFilter: Filter = {
   name: "sticky-volumes",
   about: "node",

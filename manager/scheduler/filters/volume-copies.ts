@@ -12,7 +12,10 @@ import { nameOf, nodes, type Filter } from "./filter.ts";
 import { hasKnownOwner, mountRefusal } from "../../../model/data/volume-access.ts";
 import { taskMounts } from "../../../model/workload.ts";
 
-/** Refuses nodes on which the task would mount a copy for which `isBarred` is true. */
+/**
+ * Refuses nodes on which the task would mount a copy (that node's local volume of the name) for which `isBarred` is
+ * true.
+ */
 function copyFilter(
   name: string,
   isBarred: (copy: VolumeCopy, task: Task, node: Node) => boolean,
@@ -47,7 +50,10 @@ function isUnusable(copy: VolumeCopy, task: Task, node: Node): boolean {
   return roleOf(copy) !== "superseded" || !isDisposableFor(task, copy, { node: () => node });
 }
 
-/** No task starts on old or incomplete data, unless a user has chosen that copy, or the volume is disposable. */
+/**
+ * No task starts on old or incomplete data, unless a user has chosen that copy, or it is superseded and the task has
+ * only temporary files or logs in it.
+ */
 export const outdatedCopyFilter: Filter = copyFilter("outdated-volume", isUnusable, {
   available: "an outdated copy",
   change: ({ name }, node) =>
@@ -69,7 +75,10 @@ function isForbidden(copy: VolumeCopy, task: Task, node: Node): boolean {
   );
 }
 
-/** The node would reject the task, but the replica would have claimed the copy by then. */
+/**
+ * Refuses nodes on which a volume of the task has an owner whose data the task may not mount. The node would reject the
+ * task, but by then the replica would be recorded as a user of that copy.
+ */
 export const forbiddenCopyFilter: Filter = copyFilter("forbidden-volume", isForbidden, {
   available: "another owner's copy",
   change: ({ name }) => `use another name for volume ${name}, or ask an admin to add the mount`,
@@ -91,7 +100,10 @@ function waitFilter(name: keyof typeof VolumeWait, available: string, change: st
 
 const CHOOSE = `see "swarm volume ls", then "swarm volume choose"`;
 
-/** One filter per volume wait reason. It refuses all nodes for tasks that the orchestrator holds for that reason. */
+/**
+ * One filter for each reason why a task waits for its volumes (`Task.volumeWait`). It refuses all nodes for tasks with
+ * that reason.
+ */
 export const volumeWaitFilters: readonly Filter[] = [
   waitFilter(
     "UNCLEAR",

@@ -1,6 +1,6 @@
 /**
- * Caddy writes the requests of all sites to its own output, which no team may read and the engine limits. Each line names
- * its service, and manager/logs/requests.ts shows it to the readers of that service's log.
+ * Caddy writes the requests of all sites to its own output, which no team may read, and whose size the Docker Engine
+ * limits. Each line names its service, and manager/logs/requests.ts shows it to the readers of that service's log.
  */
 import { ACCESS_LOGGER, loggerOf } from "../../../model/sites.ts";
 import type { Host, Route } from "../site-lookup.ts";

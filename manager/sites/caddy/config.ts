@@ -1,6 +1,6 @@
 /**
- * Builds Caddy's JSON configuration. All user-supplied text in it has been validated by contract/sites/site-option.ts
- * or ../passwords.ts.
+ * Builds the JSON configuration of Caddy, the swarm's HTTPS proxy. A site is a domain, or a path of one, that it
+ * serves. All user-supplied text in it has been validated by contract/sites/site-option.ts or ../passwords.ts.
  */
 import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
@@ -20,7 +20,10 @@ import { routeOf } from "./site-route.ts";
 export interface Settings {
   /** The thumbprint of the ACME account's key. */
   readonly thumbprint: string;
-  /** The ACME account's private key. Without it, the services of protected sites cannot be checked. */
+  /**
+   * The ACME account's private key. Without it, the leader cannot check the services behind sites with a password or an
+   * IP allowlist.
+   */
   readonly accountKey?: string;
   readonly spec: ProxySpec;
 }

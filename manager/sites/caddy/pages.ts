@@ -29,7 +29,10 @@ function ifFile(name: string, handle: readonly object[]): object {
   return { match: [{ file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } }], handle };
 }
 
-/** Shows the maintenance or 503 page if the site's marker file exists (../closed-sites.ts). Otherwise the next handler runs. */
+/**
+ * Shows the maintenance or 503 page if the site's marker file exists, which says that it is in maintenance or its
+ * service is stopped (../closed-sites.ts). Otherwise the next handler runs.
+ */
 export function closedPages(route: Route): object {
   const routes = [ifFile(maintenanceFileOf(route), MAINTENANCE_PAGE), { handle: DOWN_PAGE }];
   const closed = ifFile(closedFileOf(route), [{ handler: "subroute", routes }]);

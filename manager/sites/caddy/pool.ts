@@ -12,15 +12,19 @@ import { hasFile, KEEPS_STREAMS, reverseProxy, speaking, speaksH2c } from "./ups
 const REPEATABLE = { method: ["GET", "HEAD"], header: { "Content-Length": null } } as const;
 
 /**
- * The idle timeout is below that of common servers and below `PROXY_LAG_MS`, so that no connection is left when a task
- * is told to stop. The dial timeout is short, so that few requests wait for a task whose node is down.
+ * The idle timeout is below that of common servers and below `PROXY_LAG_MS` (how long a proxy may still use a task that
+ * was taken out of rotation), so that no connection is left when a task is told to stop. The dial timeout is short, so
+ * that few requests wait for a task whose node is down.
  */
 const CONNECTIONS = { keep_alive: { idle_timeout: "500ms" }, dial_timeout: "500ms" } as const;
 
-/** For how long the pool avoids a task that has failed. The name server should have dropped one that is gone by then. */
+/**
+ * For how long the pool avoids a task that has failed. By then, a task that is gone should no longer be in the node's
+ * DNS answers.
+ */
 const AVOID = "10s";
 
-/** Passes an error on to the server's pages. */
+/** Passes an error on to the error pages of Caddy's server (pages.ts). */
 const FAILURE = {
   handler: "error",
   status_code: "{http.error.status_code}",

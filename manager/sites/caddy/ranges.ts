@@ -1,6 +1,6 @@
 /**
- * The routes that enforce a site's IP allowlist. For the leader's site check, they add headers that say which address
- * the allowlist was applied to.
+ * The routes that enforce a site's IP allowlist. For the leader's site check, its test request to the site, they add
+ * headers that say which address the allowlist was applied to.
  */
 import { USER_AGENT } from "../web.ts";
 import { answer } from "./answers.ts";

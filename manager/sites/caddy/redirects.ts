@@ -3,7 +3,10 @@ import { HTTP_PORT, HTTPS_PORT, portsOf } from "../../../model/proxy-ports.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
 import { redirect } from "./answers.ts";
 
-/** Redirects to `host` with `suffix` if the request's Host ends in `port`, which is a pattern. Otherwise to port 443. */
+/**
+ * Redirects to `host` with `suffix` appended if the request's Host ends in `port`, which is a regular expression.
+ * Otherwise to `host` alone, and so to port 443.
+ */
 function redirectWith(host: string, port: string, suffix: string): readonly object[] {
   const choice = {
     handler: "map",

@@ -1,7 +1,7 @@
 /**
- * The route through which the leader checks whether the service of a protected site answers. Even with the key, a
- * caller sees nothing of the response, and controls nothing of the request except the body of a gRPC call to a method
- * that no service has.
+ * The route through which the leader checks whether the service behind a site with a password or an IP allowlist
+ * answers. Even with the key of that check, a caller sees nothing of the response, and controls nothing of the request
+ * except the body of a gRPC call to a method that no service has.
  */
 import { createHmac } from "node:crypto";
 import { HttpsProtocol, type Site } from "../../../proto/generated.ts";
@@ -24,7 +24,10 @@ export const CHECK_HEADER = "Skep-Check";
 export const GRPC_METHOD = "/skep.Site/Check";
 export const GRPC_HEADERS = { "Content-Type": "application/grpc", TE: "trailers" } as const;
 
-/** The limit for the TLS handshake, since a server without TLS may wait for ever for the end of a line. */
+/**
+ * The limit for the TLS handshake, since a server without TLS may take the handshake for the start of an HTTP request,
+ * and wait for ever for the end of that line.
+ */
 const TLS_WAIT = "3s";
 
 const ANSWERED = answer(200, { headers: { "Skep-Proxy": ["answered"] } });

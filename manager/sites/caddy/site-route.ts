@@ -15,12 +15,12 @@ function handlersOf(route: Route): readonly object[] {
   return [...poolOf(route), closedPages(route), ...upstreamOf(route)];
 }
 
-/** What the site's options do before it answers. */
+/** The routes for the site's options, which run before it answers: logging, access control and compression. */
 function optionRoutes(route: Route): readonly object[] {
   const { guard, port, service } = route;
   return [
     ...logRoutes(route),
-    // A redirect from `www` shows nothing, and its target asks for the password.
+    // A redirect from `www` (port 0) needs no password: it shows nothing, and its target asks for the password.
     ...(guard ? guardRoutes(port === 0 ? { allow: guard.allow } : guard) : []),
     ...(service.spec?.https?.compresses ? [COMPRESSION_ROUTE] : []),
   ];
@@ -31,7 +31,8 @@ function matchersOf({ name, path, guard, except }: Route): readonly object[] {
   const host = { host: [name], ...(except && { not: [{ host: except }] }) };
   if (path === "") return [host];
   const plain = { ...host, path: [path, `${path}/*`] };
-  // To some servers, `/admin;x` and `/admin\x` are below `/admin`. They must not reach the service of an open path above.
+  // To some servers, `/admin;x` and `/admin\x` are below `/admin`. So a protected path matches them too: they must not
+  // reach the service of an unprotected parent path.
   const pattern = `(?i)^${path.replaceAll(".", "[.]")}[;\\\\]`;
   return guard ? [plain, { ...host, path_regexp: { pattern } }] : [plain];
 }

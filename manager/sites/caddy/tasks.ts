@@ -10,7 +10,10 @@ import type { Route } from "../site-lookup.ts";
  */
 export const NAME_SERVER = "tcp/127.0.0.11:53";
 
-/** How long Caddy uses a list of tasks. It must be less than `PROXY_LAG_MS`. */
+/**
+ * How long Caddy uses a list of tasks. It must be less than `PROXY_LAG_MS`, the time for which a proxy may still use a
+ * task that was taken out of rotation.
+ */
 const REFRESH = "250ms";
 
 export const servingIdOf = ({ service, source }: Route): string =>

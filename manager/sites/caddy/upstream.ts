@@ -24,7 +24,8 @@ const QUEUE_WAIT = "60s";
  * (golang/go#68560).
  */
 const SMALL_UPLOAD = {
-  // The double negation leaves the matcher's only `file` key free for the queue's marker file.
+  // A matcher has only one `file` key. The double negation leaves it free for the marker file that says whether the
+  // service's requests are queued.
   not: [{ protocol: "http/2+" }, { not: [hasFile(MAY_BUFFER_FILE)] }],
   header_regexp: { "Content-Length": { pattern: "^[1-9][0-9]{0,5}$" } },
 } as const;

@@ -1,4 +1,7 @@
-/** Runs a site check, the leader's test request, for each site that is served, and stores the result when it changes. */
+/**
+ * Runs a site check, the leader's test request, for each site (a domain, or a path of one) that the proxy serves, and
+ * stores the result when it changes.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { newId } from "../../../lib/ids.ts";
 import { Scope } from "../../../lib/scope.ts";
@@ -75,8 +78,8 @@ interface Memory {
 const keyOf = ({ name, path }: Route): string => name + path;
 
 /**
- * Identifies the route, the release and, during an update, the serving tasks: a request may fail whenever a task
- * starts or stops.
+ * Identifies the route, the service's spec version and update state, and, during an update, the serving tasks: a
+ * request may fail whenever a task starts or stops.
  */
 function circumstancesOf(view: StoreView, route: Route): string {
   const service = view.service.get(route.service.id);
@@ -207,7 +210,8 @@ class SiteChecks implements Controller {
   #planOf(route: Route, proxy: EnabledProxy, last: SiteVisit | undefined): CheckPlan {
     const { store, random, nodeId } = this.#modules;
     const owner = ownerOf(route.service.spec);
-    // If a site leaves TLS to a server in front, visitors use port 443 there, whatever ports the proxy has.
+    // If a site leaves TLS to a CDN or load balancer in front, visitors use port 443 there, whatever ports the proxy
+    // has.
     const https = route.service.spec?.https?.leavesTls ? HTTPS_PORT : portsOf(proxy.spec).https;
     const visits = store.view.siteCertificate.get(route.name)?.visits ?? [];
     // Whether an earlier success means that this leader should reach the site too. Another manager's success does not,

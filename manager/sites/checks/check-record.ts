@@ -5,7 +5,10 @@ import type { StoreView } from "../../store/tables.ts";
 import { isAnswered } from "../serving.ts";
 import { digestOf, type Route } from "../site-lookup.ts";
 
-/** A site that is being handed over, or is in maintenance, is not checked until that ends. */
+/**
+ * A site is not checked while it is in maintenance, or while its former service still serves it until the new one is
+ * ready (a handover).
+ */
 export function needsSiteChecks({ source, maintenance }: Route): boolean {
   return !source && !maintenance;
 }

@@ -1,6 +1,6 @@
 /**
- * Detects that a site's IP allowlist sees the address of a server in front, instead of the visitor's. It reads the
- * headers that `../caddy/ranges.ts` adds for the leader's site check.
+ * Detects that a site's IP allowlist sees the address of a CDN or load balancer in front of the swarm's proxy, instead
+ * of the visitor's. It reads the headers that `../caddy/ranges.ts` adds for the leader's site check.
  */
 import { BlockList, isIPv6 } from "node:net";
 import { make } from "../../../proto/codec.ts";

@@ -27,7 +27,10 @@ const PROOF_LIMIT_MS = 5_000;
 /** The time limit for a page, including its redirects. A proxy that queues requests keeps trying for longer than this. */
 const PAGE_LIMIT_MS = 20_000;
 
-/** Statuses with which a server in front keeps unknown clients out, as with a login or a bot test. */
+/**
+ * Statuses with which a CDN or load balancer in front of the proxy keeps unknown clients out, as with a login or a bot
+ * test.
+ */
 const GUARDS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308, 401, 403, 429]);
 
 /** How Go, nginx, Apache and Tomcat refuse plain HTTP on a port for TLS, with status 400. */
@@ -47,7 +50,10 @@ export interface CheckPlan {
   readonly token: string;
   /** The thumbprint of the ACME account's key, which a proxy includes in its answer to `token`. */
   readonly thumbprint: string;
-  /** The key for checking a protected site's service. It is sent only to the nodes' own addresses. */
+  /**
+   * The key for checking the service behind a site with a password or an IP allowlist. It is sent only to the nodes'
+   * own addresses.
+   */
   readonly checkKey: string;
   readonly skipsDns: boolean;
   readonly front: Way["front"];

@@ -1,4 +1,7 @@
-/** Applies the user's answers to the questions about data. */
+/**
+ * Applies the user's answers (`--data VOLUME=keep` or `=leave`) to the questions about mounts that a deployment would
+ * switch to other storage than the one with their data.
+ */
 import { invalid } from "../../../lib/errors.ts";
 import type { ServiceMatch } from "./matching.ts";
 import type { Facts, DeployChoices } from "./facts.ts";
@@ -39,8 +42,8 @@ export function answerData(facts: Facts, match: ServiceMatch, choices: DeployCho
     { ...stack, directories },
     { predecessors, unpaired, live, volumes, usedBefore },
   );
-  // Only stacks in Compose mode must answer. Others switch volumes as with Docker, including a removed stack that
-  // returns outside Compose mode.
+  // Only stacks in Compose mode (deployed with `swarm up`) must answer. Others switch volumes as with Docker, including
+  // a removed stack that returns outside Compose mode.
   const isCompose = Boolean(stack.compose) || facts.live.some(isInComposeMode);
   // The exception is a new mount that hides a volume declared by the image. The files do not show that loss, so in
   // every mode it needs an answer or the label `skep.volume=start-empty`.

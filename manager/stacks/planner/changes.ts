@@ -80,11 +80,12 @@ export function changesOf(
     onWarning(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
-  // Loading stored files changes their form. So an edit is compared with its base after the same round trip, not with
-  // the stored text.
+  // Loading stored files changes their form. So an edit of the stored files is compared with its base, the stack that
+  // they describe, after the same round trip, not with the stored text.
   const before = edit?.base ? storedComposeText(edit.base, edit.baseVersions ?? {}) : stored;
-  // Changes that are no release: a stop or start, and the sticky label that the first deployment after an upgrade
-  // drops. A rollback must still undo the user's last real change.
+  // Changes that do not count as a release, which a rollback would undo: a stop or start, and dropping
+  // `skep.volume=sticky` in the first deployment after an upgrade. A rollback must still undo the user's last real
+  // change.
   const isIncidental = (change: FieldChange): boolean =>
     isStopChange(change) || (Files === before && dropsSticky(change));
   const actions = new Map<string, Action>();
@@ -110,7 +111,8 @@ export function changesOf(
       ...versionRemovals(snapshot, prepared.stack, versions, restorable),
     ],
     Services: [...writes, ...removed.map(({ ID }): ServiceWrite => ({ Action: "remove", ID }))],
-    // An edit neither stops nor starts a service, so it must not end a stop or a start that is under way.
+    // The leader cancels a pending stop or start of the unwritten services in this list. An edit of the stored files
+    // neither stops nor starts a service, so it lists none.
     LeftIDs: edit?.base ? [] : services.filter(isLeft).flatMap(({ service }) => service?.ID ?? []),
     Record: {
       ...recordOf(prepared, local?.Folder, consent),

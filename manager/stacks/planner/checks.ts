@@ -11,7 +11,10 @@ import { whyNotConverted } from "./sidecar-conversions.ts";
 import type { Prepared } from "./prepared.ts";
 import type { Checks } from "./refusals.ts";
 
-/** The resources that only one service can have: ingress ports and sites. Each maps to the error details that name its field. */
+/**
+ * The resources that only one service can have: ingress ports and sites (domains that the proxy serves). Each maps to
+ * the error details that name its field.
+ */
 function claimsOf(spec: ServiceSpec): ReadonlyMap<string, StackRefusal["Details"]> {
   const ports = (spec.EndpointSpec?.Ports ?? []).flatMap(
     ({ PublishedPort, Protocol = "tcp", PublishMode }) =>

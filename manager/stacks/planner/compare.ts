@@ -95,7 +95,7 @@ export interface Comparison extends Pick<Prepared, "snapshot" | "versions"> {
   readonly pins: Pins;
   /** The deployed specs by name, also of the services that are created again. */
   readonly live: ReadonlyMap<string, ServiceSpec>;
-  /** In an edit: the services that stay as they are. */
+  /** In an edit of the stack's stored files: the services that stay as they are. */
   readonly untouched: ReadonlySet<string> | undefined;
 }
 

@@ -9,7 +9,10 @@ import type {
 import type { Consent } from "./next-record.ts";
 import type { VersionNames } from "../../../compose/stored-compose.ts";
 
-/** The state of the stored files on which an edit is based. */
+/**
+ * An edit deploys a change to the Compose files that are stored with a stack, instead of a project's folder. This is
+ * the state of the stored files on which it is based.
+ */
 export interface StackEdit {
   /** The revision of the stored files. */
   readonly revision: string;
@@ -33,7 +36,7 @@ export interface Deployment extends DeployChoices {
   readonly resolveImage: ResolveImage;
   /** Logins by registry. They are used to look up digests, and are stored with the services so that nodes can pull. */
   readonly logins: ReadonlyMap<string, RegistryLogin>;
-  /** Whether only the plan is asked for. It repeats the notes that earlier deployments have given. */
+  /** Whether only the plan is asked for. A plan also shows the notes that earlier deployments have already shown. */
   readonly isPlan: boolean;
   /** If set, the deployment is stored only if its plan has this ID. */
   readonly planned: string | undefined;

@@ -9,8 +9,8 @@ import { nameOf, writesOf } from "../../../contract/views/storage.ts";
 
 export interface DuplicateWriters extends SecondServer {
   /**
-   * True for servers of a known database without the user's consent, and for exact copies. Other pairs may be
-   * legitimate, such as workers for two queues.
+   * True for servers of a known database without the user's consent, and for a service that is an exact copy of
+   * another. Other pairs may be legitimate, such as workers for two queues.
    */
   readonly isLikelyWrong: boolean;
 }

@@ -1,4 +1,7 @@
-/** Compares a stack before and after a deployment or a rollback, and says what becomes of its data, backups and sites. */
+/**
+ * Compares a stack before and after a deployment or a rollback, and says what becomes of its data, backups and sites
+ * (the domains that the proxy serves for it).
+ */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import { isInComposeMode } from "../../../contract/views/mode.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
@@ -208,7 +211,8 @@ function* togetherEffects({ live, wanted, renames }: Scaling): Iterable<PlanEffe
   for (const spec of wanted) {
     const [name, source] = [nameOf(spec), tieOf(spec)];
     const before = renames.get(name) ?? live.find((one) => nameOf(one) === name);
-    // Replicas that were spread keep their copies.
+    // Replicas that were spread over the nodes keep their separate copies of the storage, so they are not bound to one
+    // node.
     if (
       !source ||
       tieOf(before) ||
@@ -249,7 +253,7 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
     const others = localVolumes(spec).map((volume) => savers.get(volume));
     const saver = next && scheduleOf(next) ? next : others.every(Boolean) ? others[0] : undefined;
     if (!saver) {
-      // The doctor's advice has to name a service that still exists.
+      // The effect becomes a finding of `swarm doctor`, whose advice has to name a service that still exists.
       const volume = localVolumes(spec).find((one) => users.has(one) && !savers.has(one)) ?? "";
       const user = next ? undefined : users.get(volume);
       const successor = next ?? user;
@@ -291,7 +295,10 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   }
 }
 
-/** Says what becomes of a removed site's password or allowlist. It stays with the address, but does not cover a successor. */
+/**
+ * Says what becomes of a removed site's password or allowlist. It is remembered for the site's address, but does not
+ * cover a service that gets the site's requests instead.
+ */
 function protectionRemark(spec: ServiceSpec, hasSuccessor: boolean): string {
   const labels = protectionOf(spec).join(" and ");
   if (labels === "") return "";

@@ -19,7 +19,10 @@ export interface DeployChoices {
   readonly prune?: boolean | undefined;
   /** As in Compose, the services of profiles that are off do not count as having left the files. @default false */
   readonly sparesInactive?: boolean | undefined;
-  /** The services that may be removed if another service would write to their storage. @default none */
+  /**
+   * The services that have left the files, and may be removed if another service would write to their storage.
+   * @default none
+   */
   readonly handOver?: readonly string[] | undefined;
   /** Whether every renamed service may be removed when its successor would write to its storage. @default false */
   readonly handsOverRenamed?: boolean | undefined;
@@ -61,7 +64,10 @@ export interface Facts {
   readonly loaded: Stack;
   /** Maps volume names in the files to the volumes that they stand for. */
   readonly names: VolumeNames;
-  /** `loaded` with `names` applied. In an edit, its services also include the changes that were made outside the files. */
+  /**
+   * `loaded` with `names` applied. In an edit of the stack's stored files, its services also include the changes that
+   * were made outside the files.
+   */
   readonly stack: Stack;
   readonly live: readonly ServiceSpec[];
   /** The specs that unfinished tasks still run, or that an update may roll back to. */

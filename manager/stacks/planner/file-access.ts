@@ -51,7 +51,8 @@ export function withDeployedAccess(
   const services = stack.services.map((spec) => {
     if (spec.TaskTemplate.ForceUpdate) return spec;
     const own = live.find(({ Name }) => Name === spec.Name);
-    // Services share the copy of a writable file, so a new service takes the owner and mode from the other services.
+    // Services that mount the same writable file share one copy of it, so a new service takes the owner and mode from
+    // the other services.
     const deployed = [...(own ? [own] : []), ...live]
       .flatMap(containerSpecs)
       .flatMap(({ Secrets = [] }) => Secrets);

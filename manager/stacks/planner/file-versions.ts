@@ -94,7 +94,10 @@ export function findVersions(snapshot: StackSnapshot, stack: Pick<Stack, Kind>):
   return found;
 }
 
-/** Creates the versions that do not exist yet, and updates those that have other labels or are only staged. */
+/**
+ * Creates the versions that do not exist yet, and updates those that have other labels or are only staged: stored ahead
+ * of the deployment's transaction, and removed unless that writes them.
+ */
 export function* versionWrites(
   snapshot: StackSnapshot,
   stack: Stack,

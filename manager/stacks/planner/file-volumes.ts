@@ -34,7 +34,8 @@ function earlierVolume(
 }
 
 /**
- * Turns the files that were deployed as volumes back into volumes, unless the user answers `leave` for that volume.
+ * Turns the files that were deployed as volumes back into volumes, unless the user passes `--data VOLUME=leave` for
+ * that volume.
  * @param earlier the deployed services, and then the removed ones
  */
 export function withDeployedVolumes(

@@ -55,7 +55,10 @@ export function unpinned(spec: ServiceSpec): ServiceSpec {
   );
 }
 
-/** Outside an edit: whether the files give a container another image than at the last deployment. */
+/**
+ * Whether the files give a container another image than at the last deployment. Not for an edit of the stack's stored
+ * files.
+ */
 export function isImageChanged(
   wanted: ServiceSpec,
   live: ServiceSpec | undefined,
@@ -73,7 +76,10 @@ const isTag = (image: string): boolean =>
   !image.includes("@") &&
   placeholdersIn(image).length === 0;
 
-/** The lookups that the plan may need. An edit keeps an image that was set outside the files, so it may need fewer. */
+/**
+ * The lookups that the plan may need. An edit of the stored files keeps an image that was set outside the files, so it
+ * may need fewer.
+ */
 export function imageLookups(
   { stack, edit, resolveImage, logins }: Deployment,
   deployed: readonly ServiceSpec[],

@@ -19,8 +19,8 @@ import { nameOf } from "../../../contract/views/storage.ts";
 import { sitesIn } from "../../../contract/sites/site-option.ts";
 
 /**
- * Labels the service with its first name, after which the volumes that its image declares are named. A new service
- * whose name is another service's first name gets a numbered one.
+ * Labels the service with its first name (its name before any rename), after which the volumes that its image declares
+ * are named. A new service whose name is another service's first name gets a numbered one.
  */
 function withFormerName(
   spec: ServiceSpec,
@@ -64,7 +64,8 @@ export function inherit(
   });
   const given = givenSites(facts.loaded, https);
   const options = givenOptions(facts.loaded, httpsOptions);
-  // Removed services count too, so that a site keeps its protection when a removed stack is deployed again.
+  // Removed services count too, so that a site keeps its password and IP allowlist when a removed stack is deployed
+  // again.
   const served = new Set(facts.live.flatMap(sitesIn));
   const removed = facts.removed.filter((spec) => !sitesIn(spec).some((site) => served.has(site)));
   const holders = [...removed, ...facts.live].map(sourceOf);

@@ -1,6 +1,6 @@
 /**
- * Handles the downtime of `stop-first` updates in Compose mode: when an inferred order is written, and which
- * interruptions are reported.
+ * Handles the downtime of `stop-first` updates in Compose mode: when an update order that the planner has inferred is
+ * written, and which interruptions are reported.
  */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";

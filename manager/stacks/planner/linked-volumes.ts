@@ -10,7 +10,7 @@ export function linkedVolumes(
   services: readonly ServiceSpec[],
 ): ReadonlySet<string> {
   const linked = new Set([volume]);
-  // Services that keep to one machine are linked as if they shared all their volumes.
+  // The services of a stack that is confined to one node are linked as if they shared all their volumes.
   const all = [
     ...services.map(localVolumes),
     services.filter(keepsToOneMachine).flatMap(localVolumes),

@@ -99,7 +99,8 @@ function placeOf(
     Resources,
     Placement: { ...Placement, Constraints },
   };
-  // The request stands for the services themselves, so it is no second server beside a database among them.
+  // This label allows the request beside any database server. The request stands for the services themselves, so a
+  // database among them must not count as a second server on its files.
   const Labels = { "skep.devices": devices, [SHARES_DATA_LABEL]: "*" };
   return {
     Volume,
@@ -191,7 +192,8 @@ export function localWorkOf(
 /** Whether a deployment is answered with its plan, because the client has something to confirm, check or copy first. */
 export function waitsForClient(work: LocalWork, { IsReady }: LocalFacts): boolean {
   const { IsFirst, ChangesMode, IsRisky, LostFiles, Copies, Directories } = work;
-  // Before a first deployment, the client checks that Compose no longer writes to the directories.
+  // Before a first deployment, the client checks that Docker Compose on its machine no longer writes to the project's
+  // directories that were copied into volumes.
   const mustCheck = Directories.some(({ IsUnused }) => IsUnused || IsFirst);
   return !IsReady && (ChangesMode || IsRisky || mustCheck || LostFiles.length + Copies.length > 0);
 }

@@ -61,8 +61,8 @@ export function matchServices({ loaded, stack, live, removed, volumes }: Facts):
   const unnamed = others.filter((spec) => !convertedToSidecar.has(spec));
   const deployed = byName(live);
   // A service that was removed from a running stack is a candidate for a rename only if its storage is mounted again,
-  // or if a service that newly runs its image has a mount at the target where its data was. The second case leads to a
-  // question.
+  // or if a service that newly runs its image has a mount at the target where its data was. In the second case, the
+  // user is asked about the data.
   const mounted = sourcesOf(stack.services);
   const newcomers = stack.services.filter((spec) => {
     const namesake = earlier.get(nameOf(spec));

@@ -42,7 +42,8 @@ const IDENTITIES = ["SecretName", "ConfigName", "Type", "Name"];
 type Entries = ReadonlyMap<string, unknown>;
 
 function mergeEntries(base: Entries, next: Entries, live: Entries): Entries {
-  // An entry whose key is a placeholder cannot be found in the live spec.
+  // If the edit drops an entry whose key is a placeholder for a value that is not stored with the files, that entry
+  // cannot be found in the live spec. So `next` is taken as a whole.
   if (placeholdersIn([...base.keys()].filter((key) => !next.has(key))).length > 0) return next;
   const merged = [...new Set([...live.keys(), ...next.keys()])].map(
     (key) => [key, merge(key, base.get(key), next.get(key), live.get(key))] as const,

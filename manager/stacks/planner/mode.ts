@@ -1,4 +1,7 @@
-/** A stack enters or leaves Compose mode only on request. Its services have a label for the mode. */
+/**
+ * A stack enters or leaves Compose mode, in which it keeps the rules of `swarm up`, only on request. Its services have
+ * a label for the mode.
+ */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";

@@ -26,7 +26,10 @@ function hasServed(latest: StackRelease | undefined, { Services }: StackSnapshot
   return State === "done" || State === "unknown";
 }
 
-/** Whether the service has a failed update, or an unfinished one that the state of the release does not cover. */
+/**
+ * Whether the service has a failed update, or an unfinished one that began after the stack's latest release, so that
+ * the state of that release says nothing about it.
+ */
 function hasUnprovenUpdate({ service }: Live, latest: StackRelease | undefined): boolean {
   const changedAt = service.Revisions.find(({ Current }) => Current)?.Time ?? "";
   const isCovered = latest !== undefined && Date.parse(changedAt) <= Date.parse(latest.At);

@@ -15,8 +15,8 @@ import type { Deployment } from "./deployment.ts";
 import type { PreparedService } from "./prepared.ts";
 
 /**
- * Whether all tasks of the service have ended by themselves. False during an update or a slot hold, and for a
- * schedule, which start new tasks anyway.
+ * Whether all tasks of the service have ended by themselves. False if new tasks will start anyway: during an update,
+ * while a replica is kept stopped for work on its volumes, and for a scheduled job.
  */
 function hasExited(service: Service, tasks: readonly Task[]): boolean {
   const { Spec, HeldSlots } = service;

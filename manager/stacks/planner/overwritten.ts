@@ -24,8 +24,8 @@ function settings(changes: readonly FieldChange[], side: "Before" | "After"): Ma
 
 /**
  * One effect for each revision by somebody else whose settings `changes` overwrite, if it is newer than the last
- * release of `person`. An older revision counts if `changes` restore the value from before it, because a release from
- * the editor preserves changes that the person's local files lack.
+ * release of `person`. An older revision counts if `changes` restore the value from before it, because a release made
+ * by editing the stack's stored files preserves changes that the person's local files lack.
  */
 export function overwrittenChanges(
   service: string,

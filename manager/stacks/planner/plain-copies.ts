@@ -38,7 +38,10 @@ const WRITE_BITS = 0o222;
 export interface FormFacts {
   readonly snapshot: StackSnapshot;
   readonly live: readonly ServiceSpec[];
-  /** An edit has no access to the project's folder, so it cannot change how a service's files are deployed. */
+  /**
+   * An edit of the stack's stored files has no access to the project's folder, so it cannot change how a service's
+   * files are deployed.
+   */
   readonly isEdit: boolean;
 }
 

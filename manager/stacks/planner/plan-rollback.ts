@@ -150,7 +150,7 @@ function planReturn(
   const { Name: name, Revision: revision } = earlier;
   const own = targetOf(earlier, live);
   if (!own) return live ? "its earlier revision is no longer kept" : "it has been removed since";
-  // Another service may serve the sites now. Their current protection must be preserved.
+  // Another service may serve the sites now. Their current password and IP allowlist must be preserved.
   const holders = services.filter(({ Spec }) => sharesSite(Spec, own));
   const target = holders.reduce((spec, { Spec }) => keepingProtection(spec, Spec), own);
   // The managers restore an existing service from its stored revision, so the planner cannot add that protection to its spec.
@@ -217,7 +217,8 @@ function forceableObstacles(
     (task) => task.IsUpToDate && Boolean(task.JobIteration) && task.Status.State === "running",
   );
   const jobs = new Set(running.map(({ spec }) => nameOf(spec)));
-  // Any operator can write a record, and claim in it that the deployment has added a service that was there before.
+  // Any operator (a role below admin) can write a stack's record, and claim in it that the deployment has added a
+  // service that was there before.
   const older = (isTrusted(snapshot, previous) ? [] : removed).filter(
     ({ CreatedAt }) =>
       Date.parse(CreatedAt) < Date.parse(snapshot.Record?.PreviousWriter?.At ?? ""),
@@ -236,7 +237,10 @@ function forceableObstacles(
   ];
 }
 
-/** In Compose mode a plan may always depend on the list of volumes, because the volumes of images show only there. */
+/**
+ * Whether the plan needs the nodes' lists of volumes. In Compose mode it always may, because volumes that only an image
+ * declares show only there.
+ */
 function needsVolumes(live: readonly ServiceSpec[], wanted: readonly ServiceSpec[]): boolean {
   const mounted = sourcesOf(wanted);
   const isLeft = [...sourcesOf(live)].some((one) => !one.startsWith("/") && !mounted.has(one));

@@ -35,9 +35,12 @@ import type { Checks } from "./refusals.ts";
 /** What has to be looked up outside the store before a deployment is planned. */
 export interface Lookups {
   readonly images: ReadonlyMap<string, ImageLookup>;
-  /** Listing the volumes asks every node. It is `required` to choose between the client's data and the swarm's. */
+  /**
+   * Whether the swarm's volumes must be listed, which asks every node. The list is `required` if the plan has to choose
+   * between the client's data and the swarm's.
+   */
   readonly volumes: "none" | "wanted" | "required";
-  /** Whether the swarm's policy for volumes matters. */
+  /** Whether the swarm's volume policy matters, which says if a replica waits for the node with its data. */
   readonly policy: boolean;
 }
 
@@ -50,7 +53,7 @@ export interface Draft {
   readonly isFinal: boolean;
   readonly report: Pick<DeployedStack, "Services" | "Steps">;
   readonly local: LocalWork | undefined;
-  /** The deployed services that get their first fixed addresses. */
+  /** The deployed services that request fixed IP addresses, and have had none before. */
   readonly addressed: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -122,8 +125,8 @@ export function planStack(deployment: Deployment, findings: Findings): Draft | S
     return { Questions, Warnings: [...always] };
   }
   const plan = outlineOf(prepared);
-  // A caller that names a plan has already seen these warnings with that plan. A dry run shows them anyway, since it
-  // may have only the plan's ID.
+  // A caller that passes a plan's ID has already seen these warnings with that plan. A dry run shows them anyway, since
+  // it may have only the plan's ID.
   if (!oneOff && (planned === undefined || isPlan)) newKeyWarnings(prepared).forEach(onWarning);
   if (!isPlan && (local ? !local.IsReady : planned === undefined))
     for (const { Weight, Action, Text } of plan.Effects)

@@ -42,16 +42,22 @@ import type { Deployment } from "./deployment.ts";
 export interface Findings {
   readonly snapshot: StackSnapshot;
   readonly pins: Pins;
-  /** Whether a manager of release 0.6.0 can become the leader. It lets only sticky services wait for their volumes. */
+  /**
+   * Whether a manager of release 0.6.0 can become the leader. It has no default volume policy, so only services with
+   * `skep.volume=sticky` wait for the node with their volumes.
+   */
   readonly mayLackPolicy: boolean;
-  /** Why the leader refuses the first fixed addresses of these services. */
+  /** By service name, why the leader refuses the fixed IP addresses of a deployed service that has had none before. */
   readonly refusedAddresses: ReadonlyMap<string, string>;
 }
 
 interface Adapted
   extends Pick<Facts, "loaded" | "names" | "stack">, Pick<Comparison, "versions" | "untouched"> {}
 
-/** Gives the project's files and volumes the form and the names that they were deployed with, and applies an edit. */
+/**
+ * Gives the project's files and volumes the form and the names that they were deployed with, and applies an edit of the
+ * stored files, if the deployment is one.
+ */
 function adapt(
   onWarning: Warn,
   given: Stack,
@@ -112,7 +118,8 @@ function planData(
     files,
     live,
     lagging: mayTransferStorage(live, stack.services) ? laggingSpecs(snapshot) : [],
-    // An edit infers no order from running tasks, so that it keeps a `stop-first` that a user has set outside the files.
+    // An edit infers no update order from running tasks, so that it keeps a `stop-first` that a user has set outside
+    // the files.
     running: edit?.base ? [] : runningTasks(snapshot, stack),
     removed,
     services: originsIn(snapshot),
@@ -202,7 +209,7 @@ function tellNotes(
       : []),
   ];
   const told = tellNew(onWarning, notes, known);
-  // The notes of the other services were not looked at, and may still be true.
+  // Only some services are deployed. The notes of the others were not looked at, and may still be true.
   return stack.unselected?.length ? withEarlier(told, Told) : told;
 }
 
@@ -250,7 +257,8 @@ export function prepare(
     leftOver: unnamed.filter((one) => !plan.pruned.has(serviceName(one))),
     pruned: unnamed.filter((one) => plan.pruned.has(serviceName(one))),
     replaced: snapshot.Services.filter((one) => plan.replaced.has(serviceName(one))),
-    // In an edit, only the deployed specs count: if the sidecar's owner is untouched, the service stays as it is.
+    // In an edit, only the deployed specs count: if the service that would get the sidecar is untouched, the service
+    // that would become it stays as it is.
     convertedToSidecar: findSidecarConversions([...sidecars], stack.services),
     told: tellNotes(onWarning, plan, services, deployment, snapshot),
   };

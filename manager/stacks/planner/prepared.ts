@@ -27,7 +27,10 @@ export interface PreparedService {
 
 /** A deployment without open questions, compared with what is deployed. */
 export interface Prepared {
-  /** The digests of the notes that were shown, for the stack's record. */
+  /**
+   * The digests of the notes about the project that were shown. The stack's record keeps them, so that each note is
+   * shown once.
+   */
   readonly told: readonly string[];
   readonly stack: Stack;
   /** The state on which the deployment was planned. */

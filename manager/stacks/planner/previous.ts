@@ -33,7 +33,10 @@ export interface Previous {
   readonly Services: readonly Earlier[];
   /** The JSON of the stored Compose files, in base64; absent if there were none. */
   readonly Files?: { readonly Data?: string | undefined } | undefined;
-  /** Where the services' settings came from. Without it, a rollback keeps the present entries. */
+  /**
+   * Which of each service's settings came from the files, and which were inferred. Without it, a rollback keeps the
+   * present entries of the stack's record.
+   */
   readonly Origins?: readonly RecordedService[] | undefined;
   /** The number of the release that it describes. Skep 0.6 did not store it. */
   readonly Release?: number | undefined;
@@ -85,8 +88,9 @@ export function isTouched({ ID, Revision, Spec }: Earlier): boolean {
 }
 
 /**
- * Whether the caller may create services from the specs in a record without reviewing them. Every operator can write a
- * record, and must not get a service with the rights of an admin that way. The members of a team have equal rights.
+ * Whether the caller may create services from the specs in a record without reviewing them. Every operator (a role
+ * below admin) can write a record, and must not get a service with the rights of an admin that way. The members of a
+ * team have equal rights.
  */
 export function isTrusted(
   { Caller, Record }: Pick<StackSnapshot, "Caller" | "Record">,

@@ -160,7 +160,10 @@ export function dataQuestions(
   const isSame = (from: Use, to: Use): boolean =>
     from.source === to.source && (from.subpath === to.subpath || !directories.has(to.source));
   const steady = new Set(pairs.flatMap(({ from, to }) => (isSame(from, to) ? to.source : [])));
-  /** Whether the new storage has data that the user has put there, or that another mount keeps current. */
+  /**
+   * Whether the switch to this storage looks intended: it has data that the user has put there, or that another mount
+   * keeps current.
+   */
   const isMeant = ({ source }: Use): boolean =>
     steady.has(source) ||
     (contentOf(source, volumes) === "data" && !usedBefore.has(source) && !directories.has(source));
@@ -244,7 +247,8 @@ function adviceFor(question: Question): string {
   if (isWithin || (kept && to.isBind))
     return `If you have moved the data there, add ${flag("keep")}. ${leave}`;
   if (kept) return `To go on with the data, add ${flag("keep")}. ${leave}`;
-  // A mount without a source has a volume for each slot, and an image's volume tells its slot.
+  // A mount without a source gets a volume for each slot, with a template in its name. The name of the old volume,
+  // which the image declared, tells which slot to fill in.
   const slot = replicaInName(from.source).split(".").at(-1);
   const into = slot ? to.source.replaceAll("{{.Task.Slot}}", slot) : to.source;
   const canCopy =

@@ -12,7 +12,7 @@ export interface Checks {
   readonly affected: ReadonlySet<string>;
   /** The services whose mode would change, and whether each is a job now. */
   readonly changedModes: ReadonlyMap<string, boolean>;
-  /** The new services with a site that does not come from the files. */
+  /** The new services with a site (a domain that the proxy serves) that does not come from the files. */
   readonly keptSites: ReadonlySet<string>;
 }
 
@@ -23,7 +23,8 @@ export function throwRefusals(checks: Checks, ofLeader: readonly StackRefusal[])
   const others = ofLeader.filter(({ Kind, Name }) => Kind !== "service" || !affected.has(Name));
   for (const { Kind, Name, Code, Message, Details } of [...checks.refusals, ...others]) {
     const text = `${Kind} ${Name}: ${Message}`;
-    // In Compose mode, a service is a job for as long as another one waits for its end. So an edit elsewhere can change its mode.
+    // In Compose mode, a service is a job for as long as another one depends on its completion. So an edit elsewhere
+    // can change its mode.
     if (Code === "unimplemented" && changedModes.has(Name)) {
       const keep = changedModes.get(Name)
         ? " It was deployed as a job. To keep that, write mode: replicated-job under its deploy key."

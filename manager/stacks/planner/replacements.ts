@@ -1,7 +1,7 @@
 /**
  * Finds services that stay in the files but give their storage to another service. An update is unsafe for them: it
- * keeps the old task until the new one is ready, and its automatic rollback takes the storage back. So they are
- * removed and created again, and the managers delay the next writer as after a rename.
+ * keeps the old task until the new one is ready, and its automatic rollback takes the storage back. So they are removed
+ * and created again, and the managers delay the next writer until the removed service's tasks have stopped.
  */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";

@@ -16,7 +16,10 @@ import type { Task } from "../../../contract/api/types.ts";
 import type { StackSnapshot, StoredTask } from "../../../contract/stack-changes.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 
-/** A task on a node that is down may still be running, and a failed task that is restarted has a successor. */
+/**
+ * Whether the job's run has failed, and will not go on by itself. That needs all its tasks to have ended: a task on a
+ * node that is down may still be running, and a failed task that is restarted has a successor.
+ */
 function hasFailedForGood(service: Service, tasks: readonly StoredTask[]): boolean {
   const run = tasks.filter((task) => task.IsUpToDate && isOfThisRun(task, service));
   const hasFailed = ({ DesiredState, Status }: Task): boolean =>

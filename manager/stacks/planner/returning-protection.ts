@@ -17,9 +17,9 @@ function protectionIn(specs: readonly ServiceSpec[], site: string, name: string)
 }
 
 /**
- * The record remembers a removed service's protection even after a later service with that site has ended it.
- * Otherwise a rollback or rename of the later service would open the site. So the protection can return unexpectedly,
- * and the plan says so.
+ * The stack's record remembers a removed service's protection even after a later service with that site has switched it
+ * off. Otherwise a rollback or rename of the later service would leave the site unprotected. So the protection can
+ * return unexpectedly, and the plan says so.
  */
 export function* returningProtection(
   { loaded, live, removed }: Facts,

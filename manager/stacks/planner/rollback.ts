@@ -132,7 +132,7 @@ function switchedMounts(
   // Storage that no task has mounted needs no question, so that a release that failed before it ran stays easy to undo.
   const isUnused = ({ from, to }: DataQuestion): boolean => {
     const content = contentOf(from.source, volumes);
-    // A user may have moved data to a path that replaces another.
+    // Storage of unknown content counts too if another path replaces it, since a user may have moved data there.
     const mayBeFilled = content === "data" || (content === "unknown" && to.source !== "");
     return !used.has(from.source) && !mayBeFilled;
   };
@@ -185,7 +185,8 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
   );
   const duplicates = returningDuplicates(facts, wanted, predecessors);
   const obstacles: readonly Obstacle[] = [
-    // A service that gives up storage is only updated, so its old task would go on writing.
+    // A rollback only updates a service that gives up storage, instead of removing and recreating it, so its old task
+    // would go on writing.
     ...findStorageTransfers(live, lagging, wanted).map(
       ({ from, effect: { Service: writer, Subject } }): Obstacle => ({
         text: `${writer} would begin to write to ${storageText(Subject)} before ${from} has stopped`,

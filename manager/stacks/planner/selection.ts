@@ -75,7 +75,7 @@ export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: De
   const { stack, live } = facts;
   if (!stack.unselected) return;
   const all = withAllServices(facts);
-  // `keep` has no effect on a service that is not deployed now.
+  // Pass on only the answers `leave`: `keep` has no effect on a service that is not deployed now.
   const left = Object.fromEntries(Object.entries(data).filter(([, answer]) => answer === "leave"));
   const [others, mounted, old] = [
     byName(stack.unselected),

@@ -1,6 +1,7 @@
 /**
- * Sites and backup schedules can be set outside the files, with `swarm up --https` or `swarm service update`. A
- * deployment preserves those settings, and removes only settings that the files had and no longer have.
+ * Sites (domains that the proxy serves) and backup schedules can be set outside the files, with `swarm up --https` or
+ * `swarm service update`. A deployment preserves those settings, and removes only settings that the files had and no
+ * longer have.
  */
 import type { Labels } from "../../../contract/api/base-types.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";

@@ -1,8 +1,8 @@
 /**
- * Infers update orders. In Compose mode, a service with data gets `stop-first`. One with a site gets `start-first`
- * only if its program evidently shares data: several running tasks of its image write to each of its volumes.
- * `withDeployedOrder` decides when the order is written, and the managers' `withSafeOrder` ends it in an update of the
- * service alone.
+ * Infers update orders. In Compose mode, a service with data gets `stop-first`. One with a site (a domain that the
+ * proxy serves) gets `start-first` only if its program evidently shares data: several running tasks of its image write
+ * to each of its volumes. `withDeployedOrder` decides when the order is written, and the managers' `withSafeOrder`
+ * returns it to `stop-first` if an update of the single service removes the reason for it.
  */
 import { isDeepStrictEqual } from "node:util";
 import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
@@ -27,7 +27,7 @@ export const withOrder = (spec: ServiceSpec, Order: string): ServiceSpec => ({
 export const hasSiteAndData = (spec: ServiceSpec): boolean =>
   sitesIn(spec).length > 0 && writesOf(spec).length > 0;
 
-/** Whether both have one image, or images that are built alike. */
+/** Whether both services have the same image, or images that are built alike. */
 function haveOneImage(a: ServiceSpec, b: ServiceSpec, { recipes }: Stack): boolean {
   const [first, second] = [a, b].map((spec) => imageOf(spec).replace(/.*@/, ""));
   const [one, other] = [a, b].map((spec) => recipes?.get(nameOf(spec)));
@@ -51,7 +51,8 @@ function areShared(spec: ServiceSpec, tasks: readonly ServiceSpec[]): boolean {
   // The images of sidecars and init steps are not compared.
   const isOfImage = ({ place, target }: Use): boolean => place === `${MAIN_CONTAINER} ${target}`;
   return writesOf(spec).every((use) => {
-    // A template gives each replica its own volume. A node's path may be anything, and a file server's locks may not reach other nodes.
+    // Only plain local volumes count. A template gives each replica its own volume, a bind-mounted path may be
+    // anything, and a file server's locks may not reach other nodes.
     if (use.kind !== "local" || use.source.includes("{{")) return false;
     const writers = tasks.filter((task) =>
       writesOf(task)
@@ -130,7 +131,7 @@ export function withUpdateOrders(
     if (!fields.includes(ORDER_FIELDS.update)) return spec;
     if (fields.includes(ORDER_FIELDS.rollback) && mayOverlap(spec, all, facts))
       return withOrder(spec, "start-first");
-    // An edit starts from the deployed order, and may have removed the reason for `start-first`.
+    // An edit of the stored files starts from the deployed order, and may have removed the reason for `start-first`.
     const before = live.get(nameOf(spec));
     const isOutdated = before && hasSiteAndData(before) && writesOf(spec).length > 0;
     return isOutdated && startsFirst(spec) ? withOrder(spec, "stop-first") : spec;
