@@ -1,7 +1,7 @@
 /**
- * Takes managers that are older than the baseline out of the Raft group. They would drop fields from their copy of the state,
- * and lose them for all if they led later. A removed manager sets its copy aside and keeps its role, so it joins again with a
- * complete copy when it has been upgraded.
+ * Takes managers that are older than 0.6.0, the oldest supported release, out of the Raft group. They would drop fields
+ * from their copy of the state, and lose them for all if they led later. A removed manager sets its copy aside and
+ * keeps its role, so it joins again with a complete copy when it has been upgraded.
  */
 import { isUnsupportedVersion, unsupportedRelease } from "../contract/baseline.ts";
 import { sleep } from "../lib/clock.ts";
@@ -43,7 +43,10 @@ export async function removeUnsupported(
   }
 }
 
-/** A stored description may date from before an upgrade, so it only selects the managers to ask. */
+/**
+ * The node IDs of the managers that answer with an unsupported version. A node's stored description may date from
+ * before an upgrade, so it only selects the managers to ask.
+ */
 async function findUnsupported(
   { raft, store, clock, askVersion }: UnsupportedManagersModules,
   signal: AbortSignal,

@@ -1,4 +1,7 @@
-/** Which replica of a service has its data in which copy of a local volume. */
+/**
+ * Finds which replica of a service has its data in which "copy": a local volume on one node. A copy's `VolumeCopy`
+ * record has a "claim" for each replica that uses the copy, or has used it.
+ */
 import { isImageVolume, ownerInName } from "../../contract/image-volume.ts";
 import {
   imageOwnerOf,
@@ -59,7 +62,8 @@ export function mountsOf(task: Task, node: Node): readonly VolumeMount[] {
 function mountedBy(view: StoreView, service: Service): readonly CopyUse[] {
   const isJob = service.spec?.mode === "replicatedJob" || service.spec?.mode === "globalJob";
   return [...view.task.by("service", service.id)].flatMap((task) => {
-    // The data of a finished run may have been moved or removed since. The records know.
+    // Skip a job's completed task: its data may have been moved or removed since, which only the `VolumeCopy` records
+    // show.
     const isCurrent = isWanted(task) && !(isJob && isCompleted(task));
     const node = isCurrent ? view.node.get(task.nodeId) : undefined;
     const { slot, nodeId } = task;
@@ -67,7 +71,10 @@ function mountedBy(view: StoreView, service: Service): readonly CopyUse[] {
   });
 }
 
-/** A claim stays when the replica's image or mounts change, so that a rollback finds the volume again. */
+/**
+ * Whether the replica still mounts this image volume (one that only its image declares). Its claim does not show that:
+ * a claim stays when the replica's image or mounts change, so that a rollback finds the volume again.
+ */
 function keepsImageVolume(
   view: StoreView,
   service: Service,
@@ -110,7 +117,10 @@ function claimedBy(view: StoreView, service: Service): readonly CopyUse[] {
   );
 }
 
-/** Those of tasks come first, and lower slots before higher ones. Tasks count as well as records, because there may be no records yet. */
+/**
+ * The copies that the service's replicas use. Uses that tasks show come before those that claims show, and lower slots
+ * before higher ones. Tasks count as well as claims, because the copies may have no records yet.
+ */
 export function usesOf(view: StoreView, service: Service): readonly CopyUse[] {
   const hasClaims = view.volumeCopy.by("service", nameOf(service)).size > 0;
   if (volumeSources(service.spec?.task).length === 0 && !hasClaims) return [];

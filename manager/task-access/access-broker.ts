@@ -34,7 +34,7 @@ import { afterAwake } from "../../lib/stalls.ts";
 const SESSIONS_MAX = 1_024;
 /** @default of {@link AccessOptions.listenWaitMs} */
 const LISTEN_WAIT_MS = 3_000;
-/** How long a node may take to answer a notice, milliseconds. */
+/** How long a node may take to answer a notice (the leader's request to open a session), milliseconds. */
 const ANSWER_WAIT_MS = 10_000;
 
 export interface AccessOptions {
@@ -114,7 +114,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
     yield* checked.action === "list" ? outputs : this.#audited(outputs, checked, call);
   }
 
-  /** Opens a session to a node, without checks and without a record. */
+  /** Opens a session to a node, without checking the request and without an entry in the audit log. */
   async *call(
     nodeId: string,
     ask: AccessRequest,

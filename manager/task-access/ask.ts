@@ -184,7 +184,7 @@ function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
   return { subject: volume?.name, ...(command !== "" && { command: auditCommand([command]) }) };
 }
 
-/** The spec has not been validated yet, so its parts are cut. */
+/** The audit fields of a run's spec. The spec has not been validated yet, so its image and mounts are truncated. */
 function specFields(spec: ServiceSpec | null): Pick<AuditEntry, "subject" | "image" | "mounts"> {
   const { task, annotations } = spec ?? {};
   const mounts = (workloadOf(task)?.mounts ?? [])

@@ -20,7 +20,7 @@ export interface AuditEntry {
   readonly action: string;
   /** Node id of the manager that received the request, as proven by its certificate. */
   readonly manager: string;
-  /** The person, as in the record of changes. */
+  /** The person who made the request, named as in the swarm's log of who changed what. */
   readonly client: string;
   readonly tasks: readonly string[];
   readonly services: readonly string[];

@@ -6,7 +6,10 @@ import type { Caller } from "../../proto/call.ts";
 import type { ControlApi } from "../../proto/generated.ts";
 import type { UsageHistory } from "./usage-history.ts";
 
-/** Time between two requests, and the limit for each: half of the shortest time between two points. */
+/**
+ * Interval between requests for the leader's usage history, and their timeout: half of the shortest interval between
+ * two points of the history.
+ */
 const COPY_MS = 15_000;
 
 interface FollowModules extends Pick<BaseModules, "clock" | "log"> {

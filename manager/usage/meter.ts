@@ -1,7 +1,10 @@
 import type { LoadMeter } from "../dispatcher/options.ts";
 import type { UsageHistory } from "./usage-history.ts";
 
-/** Requests samples for autoscaling and the history. Nodes measure a limited number of tasks; `scaling` goes first. */
+/**
+ * Combines the requests for usage samples of autoscaling (`scaling`) and of the usage history. A node measures a
+ * limited number of tasks, so those for autoscaling are listed first.
+ */
 export function withHistory(scaling: LoadMeter, history: UsageHistory): LoadMeter {
   return {
     get isMeasuring() {

@@ -1,4 +1,7 @@
-/** `swarm volume choose PATH`: says which node has the current data of a bind mount. It copies and deletes nothing. */
+/**
+ * `swarm volume choose PATH`: says which node has the current data of a bind mount. It copies and deletes nothing. A
+ * "copy" here is the directory or volume as it exists on one node.
+ */
 import { cleanPath } from "../../contract/bind-mount.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
@@ -150,7 +153,7 @@ function dependentsOf(
 
 /**
  * Throws if the replica has a local volume on another node, which it would lose by moving. Disposable volumes and empty
- * volumes of images do not count.
+ * volumes that only an image declares do not count. A volume is disposable if it has only temporary files or logs.
  */
 function mustHaveVolumes(view: StoreView, replica: ChosenReplica, node: Node): void {
   const lookup = volumeLookupOf(view);
@@ -292,7 +295,8 @@ export async function chooseDirectory(
     throw error;
   }
   {
-    // If the command ends early, its leases end too, and the replicas start again where they were.
+    // If the command ends early, its in-memory leases on the replicas end too. That releases the holds that keep them
+    // stopped, so they start again where they were.
     using taken = new LeaseSet();
     for (const one of moving) {
       taken.add(leaseReplica(modules, asTask(one)));

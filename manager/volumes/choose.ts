@@ -1,4 +1,7 @@
-/** `swarm volume choose`: makes one copy the current one, and restarts the replicas that run on others. It deletes nothing. */
+/**
+ * `swarm volume choose`: makes one node's copy of a volume the current one, and restarts the replicas that run on other
+ * copies. It deletes nothing.
+ */
 import { failedPrecondition, invalid, SwarmError, unavailable } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
@@ -61,7 +64,9 @@ function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): b
   });
 }
 
-/** Whether the replicas have stopped for their holds. */
+/**
+ * Whether the replicas have stopped for their holds. A hold is a marker in the service that keeps a replica stopped.
+ */
 export function haveStopped(
   view: StoreView,
   replicas: readonly ChosenReplica[],
@@ -145,8 +150,8 @@ export function setHolds(
 }
 
 /**
- * Runs {@link noteChoice}, and throws unless the caller owns all that it affects. Some checks come first, because its
- * errors could reveal other teams' replicas.
+ * Runs {@link noteChoice}, and throws unless the caller's team owns all that the choice affects. Some checks come
+ * before `noteChoice`, because its errors could reveal other teams' replicas.
  */
 function ownChoice(choice: Choice, draft: CopyDraft, modules: DataModules): Outcome {
   const { view } = draft;
@@ -214,7 +219,8 @@ async function switchOver(
   for (const copy of planned.others.filter(isOutdated)) await records.lock(placeOf(copy), signal);
   for (const one of held) client.report({ step: "stop-replica", subject: chosenName(one) });
   await store.update((tx) => setHolds(tx, held, undefined), decidedBy(OCCASION, signal));
-  // A start that was recorded after the choice would claim the old copy again, so every task must be recorded first.
+  // Wait until the volume records include every task's start. A start that was recorded after the choice would mark the
+  // old copy as in use again.
   const isSettled = (view: StoreView): true | undefined =>
     (haveStopped(view, held, choice.nodeId) &&
       planned.replicas.every((one) => tasksOf(view, one).every(isRecorded))) ||

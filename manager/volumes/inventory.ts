@@ -23,7 +23,10 @@ function nodesOf(view: StoreView, ref: string): readonly Node[] {
   return ref === "" ? [...view.node.all()] : [view.node.resolve(ref)];
 }
 
-/** The volumes that the caller may see, with their records. Only its lease shows a move that has not stopped its replicas yet. */
+/**
+ * The volumes that the caller may see, with their `VolumeCopy` records. `isBusy` comes from the leader's in-memory
+ * lease on the volume, because nothing else shows a move that has not stopped its replicas yet.
+ */
 function forCaller(modules: DataModules, volumes: readonly NodeVolume[]): readonly NodeVolume[] {
   const isBusy = ({ nodeId, volume }: NodeVolume): boolean => {
     if (!volume) return false;

@@ -8,7 +8,7 @@ export interface DataModules extends WithNodes {
   readonly leases: Leases;
   readonly records: VolumeRecords;
   readonly openRepository: OpenRepository;
-  /** Set for the operation of a member, which is limited to what this team owns. */
+  /** Set if a team's member has requested the operation, which is then limited to what this team owns. */
   readonly team?: Team | undefined;
   /** Set for an operation that may stop replicas although their services fall below `min_available`. */
   readonly isForced?: boolean;

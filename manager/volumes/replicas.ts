@@ -204,7 +204,7 @@ export async function untilRunsAgain(
       `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${task.serviceAnnotations?.name}`,
     );
   const service = store.view.service.get(task.serviceId);
-  // A replica that was scaled away keeps its claim on the data, and does not start.
+  // A replica that was scaled away does not start, although the records still assign the data to it.
   const count = service && !service.spec?.stopped ? replicasOf(service) : 0;
   if (count > 0 && (task.slot <= count || tasksInSlot(store.view, task).some(isWanted)))
     client.report({ step: "start", subject, node });

@@ -16,8 +16,8 @@ import { described, unlisted } from "./records/listing.ts";
 import { visibleVolumes } from "./team-scope.ts";
 
 /**
- * The key under which a failed listing is tracked. Each kind has its own, so that a successful one for `swarm doctor`
- * does not clear another's fault.
+ * The key under which a failed listing is tracked as a fault. Each kind of listing has its own key, so that a
+ * successful listing for `swarm doctor` does not clear the fault of another kind.
  */
 export function listingOf({ recorded, troubled, name, node }: ListVolumesWork): Work {
   const source = troubled ? "troubled volumes" : recorded ? "volume records" : "volumes";

@@ -24,7 +24,10 @@ interface Measurement {
   readonly measures: Promise<Measures | undefined>;
 }
 
-/** Caches sizes for findings, which are requested often. To measure a volume, its node reads all its directories. */
+/**
+ * Caches the sizes of volumes for the health checks, which run often. To measure a volume, its node reads all its
+ * directories.
+ */
 export class VolumeSizes {
   readonly #modules: DataModules;
   readonly #life: AbortSignal;

@@ -91,7 +91,10 @@ export class VolumeTransfer {
     }
   }
 
-  /** Commits the data to the target's volume. Returns the volumes that keep its previous data. */
+  /**
+   * Makes the received data the content of the target's volume. Returns the volumes in which that volume's previous
+   * data is kept.
+   */
   async commit(replacement: Replacement): Promise<readonly VolumeName[]> {
     const { view, version } = this.#modules.store;
     const generation = generationAbove(copiesOf(view, this.to.volume), version);

@@ -72,7 +72,7 @@ export function isLatest(view: StoreView, task: Task): boolean {
   return newestOf(tasksInSlot(view, task))?.id === task.id;
 }
 
-/** The replicas on `node`. The volumes of one that does not run are known from the records. */
+/** The replicas on `node`. The volumes of one that does not run are known from their `VolumeCopy` records. */
 export function residentsOf(view: StoreView, node: Node): readonly Resident[] {
   const all = new Map<string, Omit<Resident, "directories" | "sharesData">>();
   const add = (
@@ -131,7 +131,10 @@ function isPerTask(mount: Mount): boolean {
   return mount.type === MountType.VOLUME && !mount.readOnly && isStored && !isLocalMount(mount);
 }
 
-/** Whether the mount is a persistent image volume, which the replica's next task gets again, in any of the task's containers. */
+/**
+ * Whether the mount is a persistent image volume (one that only an image declares), which the replica's next task gets
+ * again, in any of the task's containers.
+ */
 function isKept(task: Task, { target }: Mount): boolean {
   const containers = ["", ...(task.spec?.sidecars ?? []).map(({ name }) => name)];
   return containers.some((container) =>

@@ -1,4 +1,6 @@
-/** The checks before replicas are moved. Changes nothing. */
+/**
+ * A planned move of a group of replicas with their volumes. The functions of this file check it, and change nothing.
+ */
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { hasFiles, isOutdated } from "../../../model/data/copy-state.ts";
 import { directoriesBefore } from "../../../model/data/task-notes.ts";

@@ -1,4 +1,7 @@
-/** What a move writes to the store, besides the holds of its replicas. */
+/**
+ * What a move writes to the store, besides the holds that keep its replicas stopped. Each "copy" (a volume on one node)
+ * has a `VolumeCopy` record, which says whether it is current or outdated.
+ */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { isOutdated } from "../../../model/data/copy-state.ts";
 import { nameOf } from "../../../model/owner.ts";
@@ -35,7 +38,10 @@ export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName)
   };
 }
 
-/** Records the target's volume as incoming before it gets the new data, so that it does not look current if the move fails. */
+/**
+ * Records the target's volume as incoming (being filled, so that no task starts on it) before it gets the new data, so
+ * that it does not look current if the move fails.
+ */
 export function markIncoming(
   tx: Transaction,
   plan: MovePlan,

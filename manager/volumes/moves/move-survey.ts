@@ -50,7 +50,7 @@ import { replicaOf, volumesOf } from "../../../model/data/volume-mounts.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { fileVolumeNamesOf } from "../../../model/data/file-volumes.ts";
 
-/** Asks the node for its volumes, and updates its records. */
+/** Asks the node for its volumes, and updates their `VolumeCopy` records. */
 export async function contentsOf(
   { store, records }: DataModules,
   node: Node,
@@ -65,7 +65,7 @@ export async function contentsOf(
   return { node, listed, residents: residentsOf(store.view, node) };
 }
 
-/** The group of the replica `name`, as the store has it now. */
+/** The replica `name` and those that must move with it, as the store has them now. */
 export function groupNow({ store }: DataModules, contents: NodeContents, name: string): Group {
   const residents = residentsOf(store.view, contents.node);
   const first = residents.find((one) => one.name === name);
@@ -181,8 +181,8 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
     const isUnused = (volume: VolumeName): boolean =>
       isImageVolume(volume.name) && listed.get(volumeKey(volume))?.isEmpty === true;
     const isNeeded = isTied || !group.copied.every(isUnused);
-    // Move empty image volumes too where possible, since a program may fill one when it stops. Most never do, so they do
-    // not block a drain.
+    // Move empty image volumes (those that only an image declares) too where possible, since a program may fill one
+    // when it stops. Most never do, so they do not block a drain.
     const mayFill =
       group.copied.length > 0 &&
       group.members.some(
@@ -200,7 +200,10 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   return { moves, left, ...directoriesOn(modules.store.view, node.id) };
 }
 
-/** The replicas that a drain without data separates from their volumes. The node is not asked: it may be down. */
+/**
+ * What a drain that moves no data means for each replica's data: the replica either waits for the node, or starts
+ * without the data. The node is not asked: it may be down.
+ */
 function plainDrainOf({ store: { view } }: DataModules, node: Node): MovesPlan {
   const [cluster] = view.cluster.all();
   const lookup = volumeLookupOf(view);

@@ -50,8 +50,9 @@ interface MoveModules extends DataModules {
 }
 
 /**
- * Moves replicas together with the volumes that they share. They belong to the source until the single write that
- * releases their holds and hands over the records. If the move ends before that, they restart on the source.
+ * Moves replicas together with the volumes that they share. The replicas belong to the source node until a single write
+ * releases their holds (the markers that keep them stopped) and records the target's volumes as the current copies. If
+ * the move ends before that, they restart on the source.
  */
 class ReplicaMove {
   readonly transfers: readonly VolumeTransfer[];
@@ -222,7 +223,7 @@ function isLasting({ kind }: LeftData): boolean {
 
 /**
  * Describes the data that the move leaves behind, and throws if that lacks consent. Bind mounts need none, except under
- * the policy `wait`.
+ * the volume policy `wait`, by which a replica never starts without its data.
  */
 function leftBehind(
   view: StoreView,

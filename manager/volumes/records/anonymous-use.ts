@@ -1,7 +1,7 @@
 /**
  * Tracks the data in anonymous volumes on nodes of release 0.6.0. Outside Compose mode, such a node has no persistent
- * image volumes, but it lists its tasks' anonymous volumes. A replica with files there waits for that node, which
- * passes the files to the next task after its upgrade.
+ * image volumes (those that only an image declares), but it lists its tasks' anonymous volumes. A replica with files
+ * there waits for that node, which passes the files to the next task after its upgrade.
  */
 import { isDataTarget } from "../../../contract/bind-mount.ts";
 import { isAnonymousName } from "../../../contract/local-volume.ts";

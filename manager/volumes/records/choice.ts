@@ -1,4 +1,7 @@
-/** What changes in the records when a user makes one copy of a volume the current one. */
+/**
+ * What changes in the `VolumeCopy` records when a user makes one node's copy of a volume the current one. A record has
+ * a "claim" for each replica that uses the copy or has left it. No task starts on a "superseded" copy.
+ */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import {
   holdsData,

@@ -12,7 +12,7 @@ export interface PlacedVolume {
   readonly volume: VolumeName;
 }
 
-/** The time of a change, and the source of ids for new data. */
+/** The time of a change, and the source of data IDs, which the copies of the same data have in common. */
 export interface Moment {
   readonly nowMs: number;
   readonly newId: () => string;

@@ -1,4 +1,8 @@
-/** How tasks change the records of the volumes that only their images declare, and when such a copy is left behind. */
+/**
+ * How tasks change the records of image volumes: those that only their images declare. A record describes a "copy" (a
+ * volume on one node), and has a "claim" for the replica that uses it. A copy is left behind when that replica
+ * continues on another node.
+ */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { replicaInName } from "../../../contract/image-volume.ts";
 import { hasLostData, isOutdated, roleOf, withClaims } from "../../../model/data/copy-state.ts";

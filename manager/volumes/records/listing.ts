@@ -1,4 +1,7 @@
-/** Joins what nodes have listed with what the store knows about each volume. */
+/**
+ * Joins the volumes that nodes have listed with their records in the store. A record describes a "copy": a volume on
+ * one node.
+ */
 import { groupBy } from "../../../lib/group-by.ts";
 import { addTo } from "../../../lib/multimap.ts";
 import { hasLostData, isCurrent } from "../../../model/data/copy-state.ts";

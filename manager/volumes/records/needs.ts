@@ -1,4 +1,7 @@
-/** Which services need the data in a copy of a volume. */
+/**
+ * Which services need the data in a "copy": a volume on one node. The copy's record has a "claim" for each replica that
+ * uses it or has left it. A copy is superseded once another one has taken its place.
+ */
 import { awaitsComparison, holdsData, isOutdated, roleOf } from "../../../model/data/copy-state.ts";
 import { Locator, type VolumeLocation } from "../../../model/data/locator.ts";
 import { nameOf } from "../../../model/owner.ts";
@@ -33,7 +36,8 @@ function newcomersTo(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] 
       (task) =>
         task.nodeId === "" && isWanted(task) && (isAway || task.volumeWait === VolumeWait.SPLIT),
     );
-    // Include slots with a hold: a recovery has stopped those, and they must still be found after a change of leader.
+    // Include slots with a hold (a marker that keeps a replica stopped): a recovery has stopped those, and they must
+    // still be found after a change of leader.
     return [...new Set([...unplaced, ...(isAway ? service.holds : [])].map(({ slot }) => slot))]
       .filter((slot) => locator.volumesAt(slot).some(isIt))
       .map((slot) => ({ service: nameOf(service), slot, hasLeft: false }));
@@ -80,7 +84,8 @@ export function isRetired(view: StoreView, copy: VolumeCopy): boolean {
  * that its data was moved away, rather than left behind.
  */
 export function identifiesMachine(view: StoreView, copy: VolumeCopy): boolean {
-  // An unconfirmed record is dropped, since a removed node can never confirm it.
+  // An unconfirmed record (one that has yet to be compared with the disk) is dropped, since a removed node can never
+  // confirm it.
   if (roleOf(copy) !== "superseded" || copy.instanceId === "" || awaitsComparison(copy))
     return false;
   const all = copiesOf(view, copy);

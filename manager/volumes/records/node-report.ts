@@ -1,4 +1,8 @@
-/** Reconciles the records of a node with the volumes that it has listed. */
+/**
+ * Reconciles a node's `VolumeCopy` records with the volumes that it has listed. A record describes a "copy" (a volume
+ * on one node), and has a "claim" for each replica that uses the copy or has left it. A record is "unconfirmed" while
+ * it may be older than the disk, as after a restore of the swarm's state.
+ */
 import { STACK_LABEL, SHARED_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../contract/local-volume.ts";
 import {
@@ -103,7 +107,8 @@ function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy 
   if (isFileVolume(copy.name) && !hasFiles(copy) && !hasLostData(copy)) return undefined;
   const hadData = copy.lastUsedAtMs > 0 || hasFiles(copy);
   const absent = { ...copy, isPresent: false, generation: 0 };
-  // The machine may be back at a snapshot from before the volume was moved there.
+  // Set `hasGoneBack` if a superseded copy has earlier data: this machine may have been rolled back to a snapshot from
+  // before the volume was moved to it.
   const hasGoneBack = copy.hasGoneBack || predecessorsOf(copy, draft).some(holdsData);
   if (hadData || hasLostData(copy))
     return { ...absent, hasGoneBack, lostAtMs: copy.lostAtMs || nowMs };

@@ -1,6 +1,7 @@
 /**
- * How moves, restores, recoveries and removals change the records of volume copies. Each function writes to the
- * caller's transaction.
+ * How moves, restores, recoveries and removals change the records of volume copies. A copy is a volume on one node. Its
+ * "claims" name the replicas that use it or have left it, and copies of the same data share a data ID. Each function
+ * writes to the caller's transaction.
  */
 import { assert } from "../../../lib/assert.ts";
 import {
@@ -78,8 +79,9 @@ export function noteLocked(tx: Transaction, placed: PlacedVolume, newId: () => s
 }
 
 /**
- * Marks a volume that a recovery is about to replace as superseded, so that no replica starts on it until the whole
- * backup set is restored. Another team loses the volume now, because a failed recovery may leave the data of `lost` in it.
+ * Marks a volume that a recovery is about to replace as superseded, so that no replica starts on it until all volumes
+ * of its replica are restored. Another team loses the volume now, because a failed recovery may leave the data of
+ * `lost` in it.
  * @returns whose data the volume had
  */
 export function noteRecoveryTarget(
@@ -184,7 +186,10 @@ export function noteRestored(
 
 export type Ownership = Pick<VolumeCopy, "teamId" | "formerUsers">;
 
-/** Whose data the volume has before it is replaced. A superseded copy has no claims, so those of its lineage count too. */
+/**
+ * Whose data the volume has before it is replaced. A superseded copy has no claims, so those of the copies with the
+ * same data ID count too.
+ */
 export function ownershipOf(view: StoreView, { nodeId, volume }: PlacedVolume): Ownership {
   const { id, dataId, teamId = "" } = view.volumeCopy.get(copyId(nodeId, volume)) ?? {};
   const services = copiesOf(view, volume)
@@ -194,8 +199,9 @@ export function ownershipOf(view: StoreView, { nodeId, volume }: PlacedVolume): 
 }
 
 /**
- * Records the owners of the data that a move, restore or recovery has set aside. That volume has no labels, so only admins
- * see it until then. A node's report cannot tell the team, because the original may have another by the time it arrives.
+ * Records who owned the data that a move, restore or recovery has set aside in the volume `placed`. That volume has no
+ * labels, so only admins see it until this is recorded. The team cannot be derived from the node's next report, because
+ * the original volume may belong to another team by then.
  */
 export function noteReplaced(
   tx: Transaction,

@@ -1,4 +1,7 @@
-/** Which copies of volumes may be removed without an explicit flag, and which are pruned. */
+/**
+ * Which copies of volumes may be removed without an explicit flag, and which are pruned. A copy is a volume on one
+ * node. It is "outdated" if another copy has taken its place, or a move or restore has not finished filling it.
+ */
 import { isAnonymousName, originalName } from "../../../contract/local-volume.ts";
 import {
   awaitsComparison,
@@ -91,7 +94,10 @@ export function withProtection(view: StoreView, listed: ListedVolume): ListedVol
   return { ...listed, isProtected: protectorsOf(view, listed).length > 0 };
 }
 
-/** The node's records, protected as in a listing. A node's removal compares their fingerprint with the listing's. */
+/**
+ * The node's volumes according to their records, with `isProtected` set as in a listing. The removal of a node compares
+ * their fingerprint with that of the listing that the user has seen.
+ */
 export function recordsOn(view: StoreView, nodeId: string): readonly NodeVolume[] {
   return described(view, [...view.volumeCopy.by("node", nodeId)].map(unlisted))
     .filter(hasName)

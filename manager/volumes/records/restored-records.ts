@@ -1,7 +1,8 @@
 /**
  * Corrects the records of volumes from the nodes' disks when the swarm's state may be outdated: after its restore, or a
  * restart of all managers. Beside each volume, "notes" give the store version (generation) at which each replica last
- * started there.
+ * started there. A record describes a "copy" (a volume on one node), and is "unconfirmed" until it has been compared
+ * with the disks. Its "claims" name the replicas that use the copy, or have left it.
  */
 import {
   awaitsComparison,
@@ -100,7 +101,8 @@ export class RestoredRecords {
   /** Whether the node has records that can be confirmed now, because every node is listed, or cannot be asked. */
   isDue(view: StoreView, nodeId: string): boolean {
     if (!this.#listed.has(nodeId) || this.#confirmed.has(nodeId)) return false;
-    // After a restore, any node may have newer data. Under the policy `wait`, even nodes that are down must answer first.
+    // After a restore, any node may have newer data. Under the volume policy `wait`, by which a replica never starts
+    // without its data, even nodes that are down must answer first.
     const [cluster] = view.cluster.all();
     const waits = (copy: VolumeCopy): boolean => {
       const services = mayBeNeededBy(view, copy);

@@ -1,4 +1,7 @@
-/** How a task's life cycle changes the records of its local volumes. */
+/**
+ * How a task's life cycle changes the records of its local volumes. A record describes a "copy" (a volume on one node),
+ * and has a "claim" for each replica that uses the copy or has left it.
+ */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { replicaInName } from "../../../contract/image-volume.ts";
 import {
@@ -40,7 +43,11 @@ import {
 import { noteImageVolumes } from "./image-volume-use.ts";
 import { unrecordedFileVolumes } from "../../../model/data/file-volumes.ts";
 
-/** The limit of `VolumeCopy.imageVolumesBeside`. A volume that is left out counts as new once it was removed. */
+/**
+ * Maximum length of `VolumeCopy.imageVolumesBeside`: the image volumes (those that only an image declares) that the
+ * copy's replicas had at their last start on it. One that does not fit counts as new to its replica once a user has
+ * removed it.
+ */
 const BESIDE_MAX = 64;
 
 class MountUse {
@@ -63,7 +70,8 @@ class MountUse {
   note(use: VolumeUse): void {
     const task = this.#task;
     if (this.#placed.volume.name === "") return;
-    // No data is left behind when a replica changes between nodes that share a directory.
+    // The service declares that all nodes see the directory which this volume binds, so a replica that changes nodes
+    // leaves no data behind.
     const isShared =
       task.spec?.placement?.sharedDirectories && this.#draft.get(this.#placed)?.isBound;
     if (isShared) this.#touch();
@@ -99,7 +107,8 @@ class MountUse {
     const isRefused = task.status?.neverRan === true;
     if (!copy || (!isRefused && (!hasStarted(task) || this.#hasStartedSince()))) return;
     const own = imageVolumesOf(task);
-    // The node may refuse a task that was starting. Its volumes have hidden nothing, and must not pass the next check.
+    // The node may refuse a task that was already starting, because a new image volume would hide files of this copy.
+    // Remove that task's image volumes from the list, or the next task would pass the check with them.
     const all = isRefused
       ? copy.imageVolumesBeside.filter((name) => !own.includes(name))
       : [
@@ -175,7 +184,7 @@ class MountUse {
     // Invariant: a replica has one active claim for each mount. So it leaves its other copies in the same transaction.
     for (const other of used) draft.put(leftBy(other, replica));
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
-    // The runtime has created a deleted volume again.
+    // If the volume had been deleted, the runtime has created it again for this task, so record it as new and empty.
     const fresh = isDeleted(copy)
       ? {
           dataId: newId(),
@@ -216,8 +225,8 @@ class MountUse {
   }
 
   /**
-   * Whether the task may not count as a start: it is a provisional replacement that never took over, or was stopped
-   * before it was seen to start.
+   * Whether the task may not count as a start: it is a provisional replacement (for a task on a lost node that may
+   * return) that never took over, or was stopped before it was seen to start.
    */
   get #isDoubtful(): boolean {
     const task = this.#task;

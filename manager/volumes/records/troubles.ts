@@ -1,4 +1,7 @@
-/** Finds the copies of volumes that need a user's attention. */
+/**
+ * Finds the copies of volumes that need a user's attention. A copy is a volume on one node; it is "claimed" by the
+ * replicas that use it or have left it.
+ */
 import { hasLostData, holdsData, isOutdated, roleOf } from "../../../model/data/copy-state.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { asksToSpread, intendedDataOf } from "../../../model/data/shared-data.ts";

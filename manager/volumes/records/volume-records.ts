@@ -140,7 +140,10 @@ export class VolumeRecords implements Controller {
     this.#restored.reopen();
   }
 
-  /** Takes the digests of a heartbeat. If they differ from the records, the node is asked for its volumes. */
+  /**
+   * Handles the digests of a node's volumes that come with each heartbeat. If they differ from those of the records,
+   * the node is asked for its list of volumes.
+   */
   onHeartbeat(nodeId: string, volumes: string, generations = ""): void {
     if (this.#listing.has(nodeId)) return;
     const { store, log, faults } = this.#modules;
@@ -229,7 +232,7 @@ export class VolumeRecords implements Controller {
     }, signal);
   }
 
-  /** Keeps new tasks off a copy until the caller's lease on the volume ends. */
+  /** Keeps new tasks off a volume on one node until the caller's in-memory lease on that volume ends. */
   async lock(placed: PlacedVolume, signal: AbortSignal): Promise<void> {
     const build = (tx: Transaction): true => {
       noteLocked(tx, placed, this.#moment().newId);
@@ -292,9 +295,10 @@ export class VolumeRecords implements Controller {
   }
 
   /**
-   * Drops the records of deleted copies that no service needs, and of copies on removed nodes. Of the latter, it keeps
-   * those that a recreated service or a recovery may need, and some superseded ones ({@link identifiesMachine}). If the
-   * machine has rejoined, its records pass to the new node. Returns false if more remain to be done.
+   * Drops the records of deleted copies (a copy is a volume on one node) that no service needs, and of copies on
+   * removed nodes. Of the latter, it keeps those that a recreated service or a recovery may need, and some superseded
+   * ones ({@link identifiesMachine}). If the machine has rejoined, its records pass to the new node. Returns false if
+   * more remain to be done.
    */
   #dropUnneeded(tx: Transaction): boolean {
     const draft = new CopyDraft(tx.view);
