@@ -32,7 +32,8 @@ interface AccessView {
 }
 
 /**
- * Whether the admin who created a program's token is no admin any more. They may have kept its secret.
+ * Whether the admin who created the token of a program (a client such as a CI job) is no admin any more. They may have
+ * kept its secret.
  * @param lost a binding that counts as removed
  */
 export function hasLostCreator(
@@ -54,7 +55,10 @@ export function isValid(token: AccessToken | undefined, view: AccessView, nowMs:
   return !token.spec?.parentId || isValid(view.accessToken.get(token.spec.parentId), view, nowMs);
 }
 
-/** Whether the token is invalid for good. One that was made in the future is not: this clock may be the wrong one. */
+/**
+ * Whether the token is invalid for good. One whose creation time is in the future is only refused for now, because this
+ * manager's clock may be the wrong one.
+ */
 export function hasEnded(token: AccessToken | undefined, view: AccessView, nowMs: number): boolean {
   if (!token || token.expiresAtMs <= nowMs || hasLostCreator(token, view)) return true;
   const { providerId, parentId } = token.spec ?? {};

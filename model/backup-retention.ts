@@ -20,8 +20,8 @@ export function countsOf({ keep, keepDaily, keepWeekly, keepMonthly }: VolumeBac
 }
 
 /**
- * Whether backup sets may expire sooner under `rule` than under `old`. A different schedule counts, because more
- * frequent backups push old sets out faster.
+ * Whether backup sets (each is one backup of all volumes of a replica) may expire sooner under `rule` than under `old`.
+ * A different schedule counts, because more frequent backups push old sets out faster.
  */
 export function mayExpireSooner(rule: Rule, old: Rule): boolean {
   if (!rule || !old) return Boolean(rule) !== Boolean(old);
@@ -67,7 +67,10 @@ export function clockSetBackAtMs({ backupStatus }: Service, nowMs: number): numb
   return isAhead(backupStatus.madeAtMs, nowMs) ? nowMs : backupStatus.clockSetBackAtMs;
 }
 
-/** The `BackupStatus.setBack` to record when the service's last success gets the date `madeAtMs`. */
+/**
+ * The `BackupStatus.setBack` to store when the date of the service's last successful backup becomes `madeAtMs`. It
+ * records the latest step back of the clock between two successful backups.
+ */
 export function setBackOf({ backupStatus }: Service, madeAtMs: number): ClockStep | null {
   if (!backupStatus) return null;
   const { madeAtMs: fromMs, setBack } = backupStatus;
@@ -75,8 +78,9 @@ export function setBackOf({ backupStatus }: Service, madeAtMs: number): ClockSte
 }
 
 /**
- * When a set with the date `atMs` was made at the earliest, supposing that the clock was behind after `step` and is right now.
- * A set that this would date in the future is from before the step or after the correction, and keeps its date.
+ * The earliest true time of a backup set that is dated `atMs`, supposing that the clock was set back wrongly by `step`
+ * and has been corrected since. If that time would be in the future, the set is from before the step or after the
+ * correction, and keeps its date.
  */
 export function correctedMs(
   atMs: number,

@@ -123,8 +123,9 @@ export function withScheduleNoted(
   if (!rule) {
     // The swarm's schedule applies from the moment that the service has no setting of its own.
     const isFreed = old || (stored?.spec?.needsNoBackup && !service.spec?.needsNoBackup);
-    // An added volume may be old, so its first backup would be due at once, and interrupt the update. No other write
-    // may postpone that backup: one that recurs at the scheduled time would do so for ever.
+    // Postpone the first backup if the update adds a volume: that volume may be old, so its backup would be due at
+    // once, and interrupt the update. No other write may postpone the first backup, because a write that recurs at the
+    // scheduled time would postpone it for ever.
     const isPostponed = stored && !stored.backupStatus && addsVolume(service, stored);
     const backupScheduleSetAtMs =
       isFreed || isPostponed ? nowMs : (stored?.backupScheduleSetAtMs ?? 0);

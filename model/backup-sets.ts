@@ -17,8 +17,8 @@ export function volumeOf({ id }: StoredBackup): string {
 }
 
 /**
- * The files, where one whose metadata is damaged is in the set that another file names it for. Otherwise the rest of
- * that set would count as incomplete, and expire.
+ * `files`, with the set restored for each file whose metadata is damaged, if another file of that set lists its volume.
+ * Otherwise the rest of that set would count as incomplete, and expire.
  */
 export function withLostSets(files: readonly StoredBackup[]): readonly StoredBackup[] {
   const isLost = ({ damage, setVolumes }: StoredBackup): boolean =>

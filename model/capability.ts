@@ -64,7 +64,7 @@ export function keepsSealedSets(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
-/** Whether the node can keep an archive as a draft until the leader finishes it. */
+/** Whether the node can keep a backup archive as an unfinished draft until the leader completes the backup. */
 export function keepsArchiveDrafts(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
@@ -79,7 +79,10 @@ export function storesBackupSwitch(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
-/** Whether the node keeps the image volumes of every service, and not only in Compose mode. */
+/**
+ * Whether the node keeps the image volumes (those that only an image declares) of every service for its next task, and
+ * not only in Compose mode.
+ */
 export function keepsImageVolumes(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }

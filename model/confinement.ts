@@ -62,7 +62,10 @@ export function confinementFor(
   return make("Confinement", { accounts: grantedAccounts(entries, ownerOf(service?.spec)) });
 }
 
-/** The confinement of the service's commands for gates and backups; null if it has none. */
+/**
+ * The confinement of the commands that managers run in the service's tasks: to approve a step of an update (a gate), or
+ * for a backup. Null if they are not confined.
+ */
 export function commandConfinementOf(
   service: Service | undefined,
   cluster: Cluster | undefined,

@@ -20,7 +20,9 @@ export function extrasOf(spec: MaybeSpec): readonly ExtraContainer[] {
   return [...spec.preStart, ...spec.sidecars];
 }
 
-/** The extra containers that run in each task: all but the steps that run once for the service. */
+/**
+ * The sidecars and init steps that run in each task: all but the init steps that run only once for the whole service.
+ */
 export function taskExtrasOf(spec: MaybeSpec): readonly ExtraContainer[] {
   const extras = extrasOf(spec);
   return extras === NONE

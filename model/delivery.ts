@@ -1,6 +1,6 @@
 import type { Delivery } from "../proto/generated.ts";
 
-/** A receiver counts as failing after this many consecutive failed requests. */
+/** A receiver of notifications (a webhook) counts as failing after this many consecutive failed requests. */
 export const FAILING_AFTER = 3;
 
 /**

@@ -118,8 +118,8 @@ function isStartingAgain(service: Service, view: DependencyView): boolean {
 }
 
 /**
- * Whether the dependency `service` was rolled back while the new release of `dependent` waited for it. That release was
- * meant for the dependency's new version.
+ * Whether the dependency `service` was rolled back while the new spec of `dependent` waited for it. That spec was meant
+ * for the dependency's new version.
  */
 function wasRolledBackUnder(service: Service, dependent: Service): boolean {
   if (!isRolledBack(service)) return false;

@@ -3,8 +3,8 @@ import { subnetWith, type SubnetConfig } from "../contract/fixed-address.ts";
 import type { Endpoint, Network, TaskSpec } from "../proto/generated.ts";
 
 /**
- * The ids of the networks that may have a service's fixed addresses: all but the proxy's network, which the service
- * joins for its sites.
+ * The ids of the networks that may have a service's fixed addresses: all but the reverse proxy's network, which the
+ * service joins for its sites (the domains that the proxy serves for it).
  */
 export function chosenNetworkIds(task: TaskSpec | null): readonly string[] {
   return task?.networks.flatMap(({ target, forSites }) => (forSites ? [] : target)) ?? [];

@@ -1,7 +1,8 @@
 /**
- * A password or an IP allowlist belongs to the site's address. When a service gives up a protected address, by an
- * update, a rollback or its removal, the record of the host name keeps the protection until a service serves that
- * address again. `site-protection.ts` decides which service may.
+ * A site is a domain, or a path of one, that the swarm's proxy serves. Its protection (a password or an IP allowlist)
+ * belongs to its address. When a service gives up a protected address, by an update, a rollback or its removal, the
+ * record of the host name keeps the protection until a service serves that address again. `site-protection.ts` decides
+ * which service may.
  */
 import { STACK_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
@@ -41,7 +42,10 @@ export function isProtected(spec: ServiceSpec | null): boolean {
   return Boolean(spec?.https?.password || spec?.https?.allow.length);
 }
 
-/** The sites that lead to the service. A redirect from `www` shows nothing, and has no protection. */
+/**
+ * The sites whose requests reach the service. A redirect from `www` is left out: it shows nothing, and has no
+ * protection.
+ */
 export function servedSites(spec: ServiceSpec | null): readonly Site[] {
   return sitesOf(spec).filter(({ port }) => port !== 0);
 }
@@ -69,8 +73,9 @@ function lacksPath(former: FormerSite, { path }: Site): boolean {
 }
 
 /**
- * Notes that `site` has been served without its former parents. It had to bring their protection then, so whatever it lacks now
- * was ended by a user. A path that drops out of the list has to bring the protection again.
+ * Adds `site` to the `laterPaths` of the entries of its former parent paths, because it has been served without those
+ * parents. It needed their protection to be accepted then, so any protection that it lacks now was ended by a user. If
+ * a path drops out of that bounded list, it needs the parents' protection again.
  */
 function withLaterPath(list: readonly FormerSite[], site: Site): readonly FormerSite[] {
   return list.map((one) =>

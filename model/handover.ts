@@ -1,6 +1,7 @@
 /**
- * A handover moves sites and ingress ports from a source service to a target service without downtime. Each site or
- * port is one item of it, stored as a `Passage` (docs/decisions/0037-stack-records.md).
+ * A handover moves sites (domains or paths that the swarm's proxy serves) and ingress ports from a source service to a
+ * target service without downtime. Each site or port is one item of it, stored as a `Passage`
+ * (docs/decisions/0037-stack-records.md).
  */
 import {
   PortProtocol,

@@ -1,4 +1,7 @@
-/** Requests to stop, start, restart or remove services in dependency order (docs/decisions/0038-stopped-services.md). */
+/**
+ * Requests to stop, start, restart or remove services in dependency order (docs/decisions/0038-stopped-services.md).
+ * Each service stores its part of a request as its `intent`.
+ */
 import { depthFirst } from "../lib/depth-first.ts";
 import { groupBy } from "../lib/group-by.ts";
 import type { Service, ServiceIntent } from "../proto/generated.ts";

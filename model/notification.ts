@@ -48,7 +48,8 @@ export function inert(text: string): string {
     .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
     // Schemes of URLs, and emoji codes.
     .replaceAll(/:(?=\S)/g, "∶")
-    // Bare domains and addresses become links too. `skep.volume=` and `deploy.labels` are no domains.
+    // Bare domains and addresses become links too. So their dots are bracketed, except in `skep.volume=` and
+    // `deploy.labels`, which are not domains.
     .replaceAll(/(?<=\S)[.\u3002](?=[^\s\d.()"',;])(?!volume=|labels\))|(?<=www)\.(?=\d)/gi, "[.]")
     .replaceAll(/(?<=\d\.\d{1,3}\.\d{1,3})\.(?=\d)/g, "[.]");
 }
@@ -67,7 +68,7 @@ function fitting(texts: readonly string[], bytesMax: number): readonly string[] 
   return texts.filter((text, at) => (bytes += bytesOf(text) + 1) <= bytesMax || at === 0);
 }
 
-/** The programs that the advice of findings begins with. */
+/** The programs with which a command can begin in the advice of a finding (a problem that the health checks report). */
 const PROGRAMS =
   "swarm|swarmd(?= (?:--|raft))|systemctl|journalctl|timedatectl|docker|restic|apt|apt-get|dnf|zypper|ufw|firewall-cmd|" +
   "nc|ss|ip(?= (?:-|link))|df|du|ps|findmnt|sysctl|nsenter|modprobe|mkdir|mount(?= -)|printf";
@@ -129,7 +130,8 @@ function lineOf({ State, Level, Cause, Evidence, Next }: Notice): string {
   if (State === "resolved") return clipped(inert(`RESOLVED: ${Cause}`), LINE_CHARS_MAX);
   const next = Next && chatText(`. Next: ${Next}`, NEXT_CHARS_MAX);
   const problem = `${Level.toUpperCase()}: ${Cause}${Evidence && `: ${Evidence}`}`;
-  // The evidence may quote a task's output, which must not look like Skep's advice.
+  // Show commands in the cause and evidence as prose, not as code: the evidence may quote a task's output, which must
+  // not look like Skep's advice.
   const charsMax = LINE_CHARS_MAX - next.length;
   return chatText(clipped(problem, 2 * LINE_CHARS_MAX), charsMax, pasteableAsProse) + next;
 }

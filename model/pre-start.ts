@@ -18,7 +18,7 @@ import { replicasOf } from "./scale.ts";
 import { specDigest } from "./spec-digest.ts";
 import { essence } from "./up-to-date.ts";
 
-/** Names of services have at most 63 characters. */
+/** How much of the service's name goes into the name of a step's job, which may have at most 63 characters. */
 const NAME_CHARS_MAX = 43;
 const SUFFIX_CHARS = 6;
 

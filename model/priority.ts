@@ -1,4 +1,7 @@
-/** Which tasks may displace which. Both settings are read from the service, so a change applies to its existing tasks. */
+/**
+ * Which tasks may preempt which. `priority` and `preemptible` are read from the service's spec, so a change applies to
+ * its existing tasks.
+ */
 import type { ServiceSpec, Task, TaskSpec } from "../proto/generated.ts";
 import { storageOf } from "./data/task-storage.ts";
 

@@ -1,4 +1,7 @@
-/** The ports at which nodes publish the proxy. In its container, Caddy always listens on the usual ones. */
+/**
+ * The ports at which nodes publish the swarm's reverse proxy, by default. In its container, Caddy always listens on
+ * these.
+ */
 import type { ProxySpec } from "../proto/generated.ts";
 
 export const HTTP_PORT = 80;

@@ -1,6 +1,6 @@
 import type { Receiver } from "../proto/generated.ts";
 
-/** Where the requests to a receiver go. The URL is a secret. */
+/** Where the requests to a receiver of notifications (a webhook) go. The URL is a secret. */
 export function targetOf({ spec, url }: Receiver): { url: string; caCert: string } {
   return { url: spec?.teamUrl || url, caCert: spec?.caCert ?? "" };
 }

@@ -1,6 +1,6 @@
 /**
- * The states of a stack's releases. The latest release's state is computed from the services until it is final, and is
- * then stored.
+ * The states of a stack's releases (its numbered deployments). The latest release's state is computed from the services
+ * until it is final, and is then stored.
  */
 import type { ReleaseState } from "../contract/api/stack-record-types.ts";
 import { imagesOf } from "./containers.ts";

@@ -9,7 +9,10 @@ import {
 
 type Steps = readonly ReleaseStep[];
 
-/** The share of a service's tasks, in per cent, that have the new specification at the end of step `at`. */
+/**
+ * The share of a service's tasks, in per cent, that have the new specification at the end of step `at` of its release
+ * (an update in steps).
+ */
 export function shareAt(steps: Steps, at: number): number {
   if (at >= steps.length) return 100;
   for (let index = at; index >= 0; index--) {

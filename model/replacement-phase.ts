@@ -20,7 +20,7 @@ export type ReplacementPhase =
    * task that preempts others.
    */
   | "preflight without room"
-  /** It is only prepared, until the stop rule lets it start. */
+  /** It is only prepared (its desired state is READY), until the rule in `stop-rule.ts` lets it start. */
   | "preparing"
   | "started"
   /** It has writable storage, and was told to stop before it was told to start. So it has not written. */
@@ -177,7 +177,10 @@ export interface Allotment {
   readonly takesNoRoom?: boolean;
 }
 
-/** The task after the scheduler has found a node for it. A second copy or spread would cost memory for each task. */
+/**
+ * The task after the scheduler has found a node for it. All fields are set in one spread, because a second copy of the
+ * object would cost memory for each task.
+ */
 export function asAssigned(task: Task, status: TaskStatus | null, given: Allotment): Task {
   const { nodeId, genericResources, volumes, takesNoRoom: lacksRoom = false } = given;
   return {

@@ -256,7 +256,10 @@ class Reading {
     return `${nameOf(this.service)}.${id}`;
   }
 
-  /** What delays the service: a task that fits on no node, the slot with the most failures, or an unready or held task. */
+  /**
+   * What delays the service: a task that fits on no node, the slot with the most failures, a task that is not ready, or
+   * one that may not start yet.
+   */
   #trouble(): Rollout["trouble"] {
     const find = (
       verb: string,
@@ -349,8 +352,8 @@ class Reading {
       return { ...base, watchMs, trouble: this.#trouble() };
     }
     const over = this.#slots.flatMap(({ task, isOver }) => (task && isOver ? task : []));
-    // After a backup or a move, the held replicas start again by themselves. After an interrupted restore, whose holds
-    // are pinned, they may not.
+    // A hold keeps a replica stopped for a backup, a move or a restore. Such replicas start again by themselves, unless
+    // the hold is pinned, as after an interrupted restore.
     const goesOn =
       isUpdating(this.service) || (holds.length > 0 && !holds.some(({ isPinned }) => isPinned));
     if (goesOn || over.length === 0 || over.length + (this.#isJob ? 0 : done) !== total)

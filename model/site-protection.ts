@@ -1,6 +1,7 @@
 /**
- * Keeps sites from silently losing their protection: a password or an IP allowlist. A path inherits each kind that it
- * lacks from its parent paths. A protection ends only if a user explicitly ends it.
+ * Keeps sites (the domains and paths that the swarm's proxy serves) from silently losing their protection: a password
+ * or an IP allowlist. A path inherits each kind that it lacks from its parent paths. A protection ends only if a user
+ * explicitly ends it.
  */
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
@@ -51,7 +52,7 @@ export function protectorOf(site: Site, claims: ByUrl, kind: Kind): Claim | unde
   return candidates.find(({ spec }) => has(spec, kind));
 }
 
-/** `earlier` with the password and the ranges of `present`, unless it has its own. */
+/** `earlier` with the password and the IP allowlist of `present`, unless it has its own. */
 function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): ServiceSpec {
   const [https, now] = [earlier.https, present?.https];
   if (!https || !now || !isProtected(present)) return earlier;
@@ -276,8 +277,8 @@ function returnsElsewhere(
       );
     return present.get(url) ?? (former && { ...former, isPresent: false });
   };
-  // A service may end its own protection. That includes one that is created again, if the planner knows the protection
-  // from the stack's record: it passes that on, unless the user has ended it.
+  // A service may end its own protection. So may a service that a deployment creates again, if the deployment's planner
+  // knows the protection from the stack's record: the planner carries it over, unless the user has ended it.
   const remembered = (stored.stack.get(plannedStack ?? "")?.removed ?? []).filter(
     (spec) => nameOf({ spec }) === nameOf(next),
   );
@@ -308,7 +309,8 @@ function returnsElsewhere(
 
 /** The error for a change after which a site lacks a protection that it has inherited; undefined if none does. */
 function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefined {
-  // 1. All claims on the names that the change touches, before and after it. Paths inherit only within one name.
+  // 1. All sites at the host names that the change touches, before and after it. Paths inherit only within one host
+  // name.
   const changed = [...changes.keys()].flatMap((id) => stored.service.get(id) ?? []);
   const written = [...changes.values()].flatMap((service) => service ?? []);
   const names = new Set(claimsOf([...changed, ...written]).map(({ name }) => name));

@@ -1,4 +1,6 @@
-/** What a service needs for the swarm's proxy to serve it. */
+/**
+ * What a service needs for the swarm's reverse proxy (Caddy) to serve its sites. A site is a domain, or a path of one.
+ */
 import { isWildcardName } from "../contract/sites/site-option.ts";
 import { make } from "../proto/codec.ts";
 import type {
@@ -123,7 +125,7 @@ export function isBehindProxy(task: TaskSpec | null): boolean {
   return task?.networks.some(({ forSites }) => forSites) ?? false;
 }
 
-/** The task as its user has specified it. */
+/** The task spec as its user has written it, without the network and the probe that are added for sites. */
 export function withoutSiteParts(task: TaskSpec | null): TaskSpec | null {
   if (!task || (!isBehindProxy(task) && !task.readiness?.forSites)) return task;
   const networks = task.networks.filter(({ forSites }) => !forSites);

@@ -1,4 +1,7 @@
-/** A team may add only to a stack that is new, or wholly its own. */
+/**
+ * The kinds of objects that make up a stack. A team may add to a stack only if the stack is new, or all these objects
+ * in it are the team's own.
+ */
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import { shellWord } from "../lib/words.ts";
 import { labelOf, ownerOf, type Annotated } from "./owner.ts";

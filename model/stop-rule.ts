@@ -139,8 +139,9 @@ type Subject = Pick<DataContext, "service" | "cluster">;
 
 /**
  * Whether no successor may overlap with the task, whatever update order the spec names. The successor would share the
- * task's implicit volumes, or miss what the task still writes there. Only a service that may start without its data
- * accepts that risk, and only for volumes whose files are unchanged. A second server on a database's files needs its own label.
+ * volumes that the task's spec does not mount (those of its image, and of changed mounted files), or miss what the task
+ * still writes there. Only a service that may start without its data accepts that risk, and only for volumes whose
+ * files are unchanged. A second server on a database's files is allowed only by a separate label.
  */
 function mustRunAlone({ service, cluster }: Subject, task: Task): boolean {
   if (oneServerFiles(task, service.spec).length > 0) return true;
@@ -163,7 +164,10 @@ export function startsFirst(subject: Subject, cause: StopCause, task: Task): boo
   return !storageOf(task.spec).isWritable && (cause === "rebalance" || !update);
 }
 
-/** The slots of the service in which one of `tasks` serves, and is not about to be stopped for a copy. */
+/**
+ * The slots of the service in which one of `tasks` serves, and is not about to be stopped for a move, backup or restore
+ * of its volumes.
+ */
 export function availableSlots(
   { holds }: Service,
   tasks: Iterable<Task>,
@@ -278,7 +282,7 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   if (hold && (isSucceeded || !hold.isCircular)) return wait("stay-available", hold.reason);
   // A successor that serves has taken over, so nothing is lost.
   if (isSucceeded) return undefined;
-  // Rebalancing is never worth a gap, so it moves only tasks that may overlap.
+  // Rebalancing never justifies downtime, so it moves only tasks whose successor may run beside them.
   if (cause === "rebalance")
     return startsFirst(ctx, cause, task)
       ? wait("prepare-first", "the successor is not ready")
@@ -335,7 +339,8 @@ function availabilityObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   // Slots that the update itself has taken down come back in a moment, so that wait needs no explanation.
   const [absent] = isFull ? down.causes.values() : [];
   if (isFull) return absent ? wait("stay-available", absent) : wait("turn", "it is not its turn");
-  // An update that has waited for a replica's node goes on only when that node has had time to report on it.
+  // If an update has waited for another replica's node and that node has just returned, keep waiting until it has had
+  // time to report whether that replica still runs.
   const waitedFor = down && stop.successor?.origin?.waitsFor;
   if (waitedFor && ctx.hasUnconfirmed()) return wait("stay-available", waitedFor);
   if (minimum > 0) {

@@ -93,8 +93,8 @@ export function isStranded(task: Task): boolean {
 }
 
 /**
- * Whether the node's agent has ever registered. Checks the hostname, because a manager has a description with only
- * `storable` before that.
+ * Whether the node's agent has ever registered. Checks the hostname, because a manager has a description even before
+ * that, with only the list of fields that it can store (`storable`).
  */
 export function hasRegistered(node: Node | undefined): boolean {
   return Boolean(node?.description?.hostname);

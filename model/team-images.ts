@@ -24,7 +24,10 @@ export function hasBuilt(team: Team | undefined, id: string): boolean {
   return team?.images.includes(shortImageId(id)) ?? false;
 }
 
-/** Whether `reference` names an image that only other teams have built: by its tag, a copy's tag, or any part of its id. */
+/**
+ * Whether `reference` names an image that only other teams have built: by its tag, the tag `skep-ID` of a copy between
+ * nodes, or any part of its id.
+ */
 export function isForeignImage(reference: string, own: Team, teams: readonly Team[]): boolean {
   if (reference.includes(DOMAIN) && !reference.startsWith(teamPrefix(own.id))) return true;
   const [, digits] = /(?:^|sha256:|:skep-)([\da-f]+)$/.exec(reference) ?? [];
@@ -35,7 +38,10 @@ export function isForeignImage(reference: string, own: Team, teams: readonly Tea
   );
 }
 
-/** Whether a node's image is the team's own, or no team's. The tags count because an upload has its tag before it is recorded. */
+/**
+ * Whether a node's image is the team's own, or no team's. Its tags are checked as well as its id, because an uploaded
+ * image has its team's tag before the team's record lists it.
+ */
 export function mayUseImage({ id, tags }: NodeImage, own: Team, teams: readonly Team[]): boolean {
   return hasBuilt(own, id) || ![id, ...tags].some((one) => isForeignImage(one, own, teams));
 }

@@ -37,7 +37,10 @@ export function isRollback(service: Service): boolean {
   return service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED;
 }
 
-/** Whether a failure or a user has paused the update or rollback, as opposed to a `wait` step of its release. */
+/**
+ * Whether a failure or a user has paused the update or rollback, as opposed to a planned `wait` step of an update in
+ * steps.
+ */
 export function isHalted(service: Service): boolean {
   const state = service.updateStatus?.state;
   const isPaused = state === UpdateStatusState.PAUSED && !isWaiting(service);
@@ -82,7 +85,8 @@ export function updateOptions(service: Service): UpdateOptions {
   const config = isRollback(service) ? rollback : update;
   const parallelism = config ? config.parallelism : 1;
   const setMs = config?.monitorNs ? config.monitorNs.value / NS_PER_MS : undefined;
-  // Docker's client sends the default whenever a user sets any other option of updates.
+  // Treat the default value like an unset one: Docker's client sends it whenever a user sets any other option of
+  // updates.
   const isDefault = setMs === undefined || setMs === DEFAULTS.updateMonitorMs;
   const checksMs = isDefault && !isRollback(service) ? checksFailWithinMs(service.spec?.task) : 0;
   const monitorMs = (setMs ?? DEFAULTS.updateMonitorMs) + checksMs;

@@ -39,7 +39,9 @@ export function allOf<K extends ListField>(spec: MaybeSpec, field: K): Entries<K
   return joined(spec, field, extrasOf(spec));
 }
 
-/** What each task mounts. A step that runs once for the service has a task of its own. */
+/**
+ * What each task mounts. An init step that runs only once for the whole service is left out: it has a task of its own.
+ */
 export function taskMounts(spec: MaybeSpec): readonly Mount[] {
   return joined(spec, "mounts", taskExtrasOf(spec));
 }

@@ -38,7 +38,10 @@ export function bindSourcesOf({ spec }: Pick<Service, "spec">): readonly string[
   return isPlaced ? pathsOf(taskMounts(spec.task)) : [];
 }
 
-/** The paths that nodes report on for the service. Those of a global database tell whether its servers would meet on a share. */
+/**
+ * The paths that nodes report on for the service. For a global service, only a database's paths count: the reports tell
+ * whether its servers would use the same files on a network share.
+ */
 export function reportedPathsOf(service: Pick<Service, "spec">): readonly string[] {
   const { spec } = service;
   if (spec?.mode !== "global") return bindSourcesOf(service);

@@ -1,4 +1,8 @@
-/** Decides whether a replica's next task is bound to the node with its data, may run elsewhere, or has to wait. Pure. */
+/**
+ * Decides whether a replica's next task is bound to the node with its data, may run elsewhere, or has to wait. A "copy"
+ * is a volume on one node, and a replica "claims" the copy that it uses. Image volumes are those that only an image
+ * declares. Under the volume policy `wait`, a replica never starts without its data; under `start-empty` it may. Pure.
+ */
 import {
   VolumeWait,
   type LeftVolumes,
@@ -86,8 +90,8 @@ export function bindTask(
 }
 
 /**
- * Like {@link bindTask}, for a replica whose hold an operation has released. If its volumes have no records, the hold's
- * node is used.
+ * Like {@link bindTask}, for a replica whose hold (the marker that kept it stopped) a move, backup or restore has
+ * released. If its volumes have no records, the hold's node is used.
  */
 export function bindReleased(
   ctx: BindingContext,
@@ -120,7 +124,8 @@ function bindingOf(
 ): Binding {
   const hasRecords = goesByRecords(ctx.service, tasks);
   const home = directories.copy;
-  // A disposable volume never takes a replica away from its directories, or from files that are not recorded yet.
+  // A disposable volume (one with only temporary files or logs) never takes a replica away from its directories, or
+  // from files that are not recorded yet.
   const hasOthers = home !== undefined || imageVolumes.hasFiles;
   const volumes = hasOthers ? all.filter(({ isDisposable }) => !isDisposable) : all;
   const hasOwnCopy = hasRecords && volumes.some(({ why }) => why === "claim");
@@ -132,8 +137,8 @@ function bindingOf(
   const recorded = byVolumes(ctx, volumes, mayLeave);
   const isSplit = home && !hasOwnCopy && recorded?.volumeNodeId !== home.nodeId;
   if (recorded) return isSplit && mustWait(ctx) ? waiting(VolumeWait.SPLIT) : recorded;
-  // 3. The node of the replica's last task. Once the volume records are up to date, that matters only for a sticky service
-  // or a task that is bound already.
+  // 3. The node of the replica's last task. Once the volume records are up to date, that matters only for a sticky
+  // service (whose replicas always return to their nodes) or a task that is bound already.
   const isPinned =
     isSticky(ctx.service) || tasks.some((task) => isWanted(task) && task.volumeNodeId !== "");
   if (lastNode.copy && (!hasRecords || isPinned) && !followsReplicas(ctx, tasks, home)) {

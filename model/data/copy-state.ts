@@ -120,8 +120,8 @@ export function unconfirmedAmong(copies: readonly VolumeCopy[]): readonly Volume
 }
 
 /**
- * The copies with no comparison pending, which can be marked as unconfirmed. The others keep their mark, whose older
- * version reaches further back.
+ * The copies with no comparison pending, which can be marked as unconfirmed. The others keep their mark, because its
+ * older store version makes the comparison cover more of the history.
  */
 export function confirmedAmong(copies: Iterable<VolumeCopy>): readonly VolumeCopy[] {
   return [...groupBy(copies, volumeKey).values()].flatMap((all) => {

@@ -1,11 +1,14 @@
 /**
- * Every change of a copy's role or trust, by its cause. A property test shows that the writers in `manager/volumes/records`
- * make no other, whatever the records are before. Two rules follow from the table:
+ * Every change of a copy's role or trust, by its cause. A copy is a volume on one node. Its role says how replicas use
+ * it, its trust whether its record and data are up to date, and its claims name the replicas that use it or have left
+ * it. A property test shows that the writers in `manager/volumes/records` make no other change, whatever the records
+ * are before. Two rules follow from the table:
  * - Only a user's command supersedes a known copy. No task and no report of a node does.
  * - Only a user's command, or a comparison with the disks, makes a copy `confirmed` again.
  * A machine that joins again breaks neither: its new record takes over the states that its earlier one had.
  *
- * A lock is not a state. It keeps new tasks off a copy while an operation works on it, and changes neither role nor trust.
+ * A lock is not a state. It keeps new tasks off a copy while an operation works on it, and changes neither role nor
+ * trust.
  */
 import type { Role, Trust } from "./copy-state.ts";
 
@@ -47,7 +50,8 @@ export const TRANSITIONS = {
     [["confirmed", "refilled", "deleted", "gone-back"], ["missing"]],
     // It has files again.
     [["confirmed", "deleted"], ["refilled"]],
-    // Its generation has fallen, or a missing one has files again.
+    // The generation on its disk (a counter that rises with each start) has fallen, or a `missing` copy has files
+    // again.
     ["any", ["gone-back", "restored"]],
   ],
   /** A machine has joined again as another node, and takes over its earlier record (`node-report.ts`). */

@@ -84,7 +84,10 @@ export function servesDatabase({ spec }: Pick<Service, "spec">): boolean {
 const NO_FILES: readonly ServerFiles[] = [];
 const OWN_FILES = /\{\{[^{}]*\.Task\.(?:ID|Name)\b/;
 
-/** Leaves out the sources that give each task other files, and the groups of cluster volumes, which may. */
+/**
+ * Leaves out the sources whose template gives each task different files, and the groups of cluster volumes, which may
+ * give each task a different volume.
+ */
 function lastingFiles(files: readonly ServerFiles[]): readonly ServerFiles[] {
   return files.filter(({ source, key }) => !source.startsWith("group:") && !OWN_FILES.test(key));
 }

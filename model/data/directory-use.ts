@@ -1,6 +1,7 @@
 /**
- * Remembers how a service has mounted the directories that it writes to (`Directory.lastUse`). After its tasks are gone,
- * that tells a `VOLUME` which would hide the service's files from one that has always covered a part of the directory.
+ * Remembers how a service has mounted the directories that it writes to (`Directory.lastUse`). After its tasks are
+ * gone, this record distinguishes an image's new `VOLUME`, which would hide the service's files, from one that has
+ * always covered a part of the directory.
  */
 import { replicaInName } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -10,7 +11,10 @@ import { imageReplicaOf, imageVolumesOf, isCreated } from "./image-volumes.ts";
 import { hostPathOf, storageOf } from "./task-storage.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 
-/** The task's bind mounts with data, by the id of their record. `imageReplica` is `OWNER.SLOT`. */
+/**
+ * The task's bind mounts with data, by the id of their record. `imageReplica` is `OWNER.SLOT`, the prefix of the names
+ * of the replica's image volumes (those that only an image declares). `OWNER` is normally the service's name.
+ */
 function mountsByRecord(task: Task, imageReplica: string): ReadonlyMap<string, ContainerMount[]> {
   const owner = imageReplica.slice(0, imageReplica.lastIndexOf("."));
   const { writtenPaths } = storageOf(task.spec);

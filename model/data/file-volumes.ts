@@ -66,8 +66,8 @@ export function fileVolumesOf(task: Task): readonly string[] {
 }
 
 /**
- * The task's file volumes that the records do not include yet. A provisional replacement task counts only once it has
- * taken over, or been given up.
+ * The task's file volumes that the records do not include yet. A provisional replacement (for a task on a lost node
+ * that may return) counts only once it has taken over, or been given up.
  */
 export function unrecordedFileVolumes(task: Task): readonly string[] {
   const names = fileVolumesOf(task);

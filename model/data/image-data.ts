@@ -35,7 +35,7 @@ import type { VolumeLookup } from "./volume-copies.ts";
 import { hasStarted } from "./volume-use.ts";
 import { fileVolumeNamesOf } from "./file-volumes.ts";
 
-/** Whether the copy is the current one of an image volume, and has files or has lost them. */
+/** Whether the copy (a volume on one node) is the current one of an image volume, and has files or has lost them. */
 export function hasImageFiles(copy: VolumeCopy): boolean {
   const role = roleOf(copy);
   const isCurrent = role === "in-use" || role === "unclaimed";

@@ -11,8 +11,8 @@ import { imageOwnerOf } from "./image-volumes.ts";
 import { hasWaitPolicy } from "./volume-policy.ts";
 
 /**
- * Whether the user asked for `start-first`. Compose mode also infers it, unaware of the image's volumes; the stack's
- * record tells which.
+ * Whether the user asked for `start-first`. A deployment in Compose mode may also infer that order, without knowing the
+ * image's volumes. The stack's record lists the fields that were inferred.
  */
 function asksToStartFirst(service: Service, stack: Stack | undefined): boolean {
   if (!updateOptions(service).startFirst) return false;

@@ -25,7 +25,10 @@ function ownerBy(annotations: Annotations | null | undefined): string {
   return imageVolumeOwner(annotations?.name ?? "", annotations?.labels);
 }
 
-/** The prefix of the names of the service's image volumes; empty if they do not persist. */
+/**
+ * The service's `OWNER`, normally its name: the prefix of the names of the service's image volumes; empty if they do
+ * not persist.
+ */
 export function imageOwnerOf({ spec, isOneOff, stepOf }: Service): string {
   // One-off services and the jobs of init steps have a new name for each run, so nothing could persist.
   if (isOneOff || stepOf !== "" || !workloadOf(spec?.task)) return "";
@@ -65,8 +68,8 @@ export function hasImageVolumes(task: Task): boolean {
 }
 
 /**
- * The task's image volumes that the records do not include yet. A provisional replacement task counts only once it has
- * taken over, or been given up.
+ * The task's image volumes that the records do not include yet. A provisional replacement (for a task on a lost node
+ * that may return) counts only once it has taken over, or been given up.
  */
 export function unrecordedImageVolumes(task: Task): readonly string[] {
   const names = imageVolumesOf(task);

@@ -79,7 +79,7 @@ export type Evidence =
   | "record"
   | "none";
 
-/** Reasons for which a location has another trust than its copy's. */
+/** Values that replace the trust of a location's copy. `Trust` says whether a copy's record and data are up to date. */
 export type Doubt =
   /** The records do not include a task's latest use yet, so `ReplicaData.lastNode` is more accurate. */
   | "lagging"
@@ -105,7 +105,7 @@ export interface VolumeLocation extends Location<VolumeCopy> {
   readonly own: VolumeCopy | undefined;
   /** The copies that it could start on if it has none, or cannot reach its own. */
   readonly found: readonly VolumeCopy[];
-  /** Whether the replica can start without it: see `Storage.disposable`. */
+  /** Whether the replica can start without the volume, because it has only temporary files or logs. */
   readonly isDisposable: boolean;
 }
 
@@ -116,7 +116,10 @@ export interface ReplicaData {
   readonly directories: Location;
   /** The node with the replica's image volumes and changed files, even if they are empty or not recorded yet. */
   readonly imageVolumes: Location & { readonly hasFiles: boolean };
-  /** The node of the replica's last task. It decides for a sticky service, and while the records are not up to date. */
+  /**
+   * The node of the replica's last task. It decides for a sticky service (whose replicas always return to their nodes),
+   * and while the records are not up to date.
+   */
   readonly lastNode: Location & { readonly hasVolumes: boolean };
 }
 
@@ -302,8 +305,8 @@ export class Locator {
         return false;
       const isWritten = isUsed && copy.nodeId === last?.nodeId && written.includes(copy.name);
       if (!isWritten && !hasImageFiles(copy)) return false;
-      // A claim stays after the mount is gone, for a rollback. If no task shows the mount, ignore a copy that is away from
-      // the replica's named volumes.
+      // A claim stays after the replica stops mounting the volume, so that a rollback finds it again. So ask the tasks
+      // whether it is mounted. If no task shows that, ignore a copy on another node than the replica's named volumes.
       return (
         mountsImageVolume(tasks, copy.name) ?? (homes.length === 0 || homes.includes(copy.nodeId))
       );

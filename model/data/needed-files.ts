@@ -41,12 +41,18 @@ function haveSameImages(a: Task, b: Task): boolean {
   return imagesOf(a.spec).join() === imagesOf(b.spec).join();
 }
 
-/** The records of the named volumes that the replica has claimed on the task's node. */
+/**
+ * The records of the volumes on the task's node that the replica has "claimed": it uses them, is about to, or has used
+ * them.
+ */
 function claimedCopies(task: Task, replica: Replica, { volumes }: Context): readonly VolumeCopy[] {
   return [...volumes.claimedBy(replica)].filter(({ nodeId }) => nodeId === task.nodeId);
 }
 
-/** The replica's image volumes at its last start on these copies. A user may have removed them since, to renew them. */
+/**
+ * The image volumes (those that only an image declares) that the replica had at its last start on these volumes. A user
+ * may have removed them since, to renew them.
+ */
 function imageVolumesBeside(
   copies: readonly VolumeCopy[],
   imageReplica: string,
@@ -104,7 +110,10 @@ function ownerNamed(name: string, { volumes }: Context): string {
   return service ? imageOwnerOf(service) : name;
 }
 
-/** The task of `swarm compose run` has anonymous volumes, but must see in its service's mounts what a replica sees there. */
+/**
+ * What a task of `swarm compose run` needs. It gets anonymous volumes for those that its image declares, but must see
+ * the same files in its service's mounts as a replica does.
+ */
 function neededByRun(task: Task, context: Context): Needs {
   const { service, volumes } = context;
   const node = volumes.node(task.nodeId);

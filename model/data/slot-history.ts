@@ -1,6 +1,6 @@
 /**
- * Where the data of a slot is, according to its tasks. This is used for a sticky service without
- * volumes, and for tasks that the volume records do not include yet.
+ * Where the data of a slot is, according to its tasks. This is used for a sticky service (whose replicas always return
+ * to their nodes) without volumes, and for tasks that the volume records do not include yet.
  */
 import { newestOf } from "../newest-task.ts";
 import { hasLocalVolume } from "./task-storage.ts";

@@ -35,7 +35,10 @@ export interface Storage {
   readonly isStateful: boolean;
 }
 
-/** What a node has reported about mounts. A spec does not show a network file system, or the options of an external volume. */
+/**
+ * What a node has reported about the sources of mounts. It is needed because a spec shows neither a network file system
+ * nor the options of an external volume.
+ */
 export interface Site {
   readonly bindSource: (source: string) => BindSource | undefined;
   readonly copy: (source: string) => VolumeCopy | undefined;
@@ -173,8 +176,8 @@ export function hasLocalVolume(spec: MaybeSpec): boolean {
 }
 
 /**
- * The sources of the spec's named local volumes that are not disposable. Only these cause a wait, a finding or a
- * default backup.
+ * The sources of the spec's named local volumes that are not disposable. Only these make a task wait for its node, or
+ * cause a finding of `swarm doctor` or a default backup.
  */
 export function neededVolumes(spec: MaybeSpec): readonly string[] {
   const { volumes, disposable } = storageOf(spec);

@@ -8,7 +8,7 @@ import { isShared, ownerOf } from "../owner.ts";
 
 /** The label of a local volume with its team's ID. Unlike a team's name, the ID is never reused by a later team. */
 export const TEAM_ID_LABEL = "skep.team-id";
-/** As a record's `teamId`: no team owns the copy, whatever its labels say. */
+/** As a record's `teamId`: no team owns the volume, whatever its labels say. */
 export const NO_TEAM = "-";
 
 type Mounter = Pick<Task, "spec" | "volumeAccess">;
@@ -55,7 +55,8 @@ export function mountRefusal(task: Mounter, mount: Mount, volume: VolumeFacts): 
   if (!guard) return "";
   if (volume.isBound)
     return `volume ${name} refers to a directory or device of its node, so only an admin may mount it: use another name`;
-  // The node fills an incoming volume as root, and relies on nobody else changing it meanwhile.
+  // The node fills an incoming volume (`NAME.skep-incoming`, for a move or restore) as root, and relies on nobody else
+  // changing it meanwhile.
   if (isIncomingName(name))
     return `volume ${name} is one that moves and restores fill, so only an admin may mount it: use another name`;
   const { team = "", teamId = "" } = task.volumeAccess ?? {};

@@ -23,7 +23,10 @@ export type Replica = Pick<VolumeClaim, "service" | "slot">;
 export interface VolumeLookup {
   readonly copies: (volume: VolumeName) => readonly VolumeCopy[];
   readonly claimedBy: (replica: Replica) => Iterable<VolumeCopy>;
-  /** The copies of the image volumes of `OWNER.SLOT`. */
+  /**
+   * The copies of a replica's image volumes (those that only an image declares). `replica` is `OWNER.SLOT`, the prefix
+   * of their names; `OWNER` is normally the service's name.
+   */
   readonly imageCopies: (replica: string) => Iterable<VolumeCopy>;
   /** The current copies with files among the image volumes whose names begin with `owner`. */
   readonly filledImageCopies: (owner: string) => Iterable<VolumeCopy>;

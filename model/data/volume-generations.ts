@@ -1,6 +1,6 @@
 /**
- * A copy's generation rises with each start, move and restore, and is noted both on its disk and in its record.
- * Comparing the two shows whether either was rolled back to a snapshot.
+ * A copy is a volume on one node. Its generation rises with each start, move and restore, and is noted both on its disk
+ * and in its record. Comparing the two shows whether either was rolled back to a snapshot.
  */
 import {
   type Cluster,
@@ -30,7 +30,7 @@ export function highestOf(generations: NodeVolume["generations"]): number {
 /** What the node is to do about a volume before it prepares a task. */
 type Check = "refuse" | "compare" | "none";
 
-/** @param waits whether the policy `wait` applies */
+/** @param waits whether the volume policy `wait` applies, by which a replica never starts without its data */
 function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: boolean): Check {
   const replica = replicaOfTask(task);
   // The task is older than the record's last change, so it may have been placed by a record that has proved wrong.
@@ -59,9 +59,9 @@ function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: bool
 /**
  * The minimum generation of each of the task's volumes, by name. The node rejects the task if a disk has less. The
  * leader learns of a rolled-back disk only from a heartbeat, possibly after it has sent the task. So it includes each
- * copy that the replica has claimed, except a volume's only copy under `start-empty`. If the record itself forbids the
- * start, it sends {@link UNREACHABLE}, the only way to make a node refuse. The task's successor is then placed by the
- * corrected records.
+ * copy that the replica uses or has used, except a volume's only copy under `start-empty`. If the record itself forbids
+ * the start, it sends {@link UNREACHABLE}, the only way to make a node refuse. The task's successor is then placed by
+ * the corrected records.
  */
 export function expectedGenerations(
   task: Task,

@@ -31,7 +31,10 @@ export function isSticky(service: Service | undefined): boolean {
   return service?.spec?.task?.placement?.stickyVolumes ?? false;
 }
 
-/** Whether the policy `wait` applies to a service. A service can opt out of the default, but not of an admin's setting. */
+/**
+ * Whether the volume policy `wait` applies to a service: its replicas never start without their data. A service can opt
+ * out of the default, but not of an admin's setting.
+ */
 export function hasWaitPolicy(
   spec: ServiceSpec | null | undefined,
   cluster: Cluster | undefined,
@@ -61,7 +64,8 @@ export function mustWait({ service, cluster, volumes }: Subject): boolean {
   const { holdsReplica, disposable } = storageOf(service.spec?.task);
   if (holdsReplica || hasImageData(service, volumes)) return true;
   if (disposable.length === 0) return false;
-  // A disposable volume that two services share, as for a socket, works only while both are on one node.
+  // A disposable volume (one with only temporary files or logs) that two services share, as for a socket, works only
+  // while both are on one node.
   return linkedServices(service, volumes).some(
     ({ spec }) => storageOf(spec?.task).holdsReplica && hasWaitPolicy(spec, cluster),
   );

@@ -21,8 +21,8 @@ export function hasLeftInVain(task: Task): boolean {
 }
 
 /**
- * The stage of the task's volume use that the records should include by now. A provisional replacement task counts only
- * once it has taken over, or been given up.
+ * The stage of the task's volume use that the records should include by now. A provisional replacement (for a task on a
+ * lost node that may return) counts only once it has taken over, or been given up.
  */
 export function volumeUseOf(task: Task): VolumeUse {
   if (task.nodeId === "" || volumeSources(task.spec).length === 0) return VolumeUse.NONE;
