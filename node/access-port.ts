@@ -31,7 +31,10 @@ export interface AccessPortModules extends BaseModules {
   readonly manager: () => ManagerFacts | undefined;
 }
 
-/** Keeps this node's access port as `swarm access open` has set it, for as long as the node is a manager. */
+/**
+ * Keeps this node's access port (the TLS port with the API and the dashboard) as `swarm access open` has set it, for as
+ * long as the node is a manager.
+ */
 export class AccessPortReconciler {
   readonly #modules: AccessPortModules;
   readonly #cancel: Cancel;
@@ -98,7 +101,8 @@ export class AccessPortReconciler {
     names: readonly string[],
   ): Promise<string> {
     const { api, clock, log } = this.#modules;
-    // A certificate that was made while the clock was ahead is not valid yet.
+    // A certificate with more than its whole lifetime left was made while the clock was ahead. It is not valid yet, so
+    // it is replaced.
     const leftMs = (this.#issued?.endsMs ?? 0) - clock.now();
     const period = Math.floor(clock.now() / (LIFETIME_MS / 3));
     const inputs = JSON.stringify([setting.id, root.caCert, names, period]);
@@ -107,7 +111,9 @@ export class AccessPortReconciler {
       const { certifyServer } = await import("../ca/certify-self.ts");
       const { certificate: cert, key } =
         setting.key === "" ? await certifyServer(root, names, LIFETIME_MS, this.#modules) : setting;
-      // Only its name matters: clients offer the certificates of this issuer, so browsers offer none.
+      // A throwaway CA certificate, of which only the name matters. TLS clients offer only certificates of the issuer
+      // that the server names, so a Docker client offers its login certificate, which has the same issuer name, and
+      // browsers offer none.
       const ca = loginCertificate(newLoginKey(), "");
       const endsMs = Date.parse(new X509Certificate(cert).validTo);
       this.#issued = { inputs, endsMs, tls: { ca, cert, key, isManaged: true } };

@@ -21,7 +21,10 @@ import type { SavedMembership } from "./state-dir.ts";
 
 /** Interval for polling the machine's addresses, milliseconds. */
 export const ADDRESS_LOOK_MS = 2_000;
-/** How long a moved manager waits for a leader. There is none until most managers have moved. */
+/**
+ * How long a manager whose address has changed waits for a leader. There is none until most managers have their new
+ * addresses.
+ */
 const LEADER_WAIT_MS = 6_000;
 /** How long the other nodes have to find a sole manager that has moved, before their tasks are replaced. */
 const MOVED_GRACE_MS = 300_000;
@@ -85,7 +88,7 @@ export class AddressReconciler {
   async move(request: MoveRequest, signal: AbortSignal): Promise<Moved> {
     const before = await this.#membership.begin(signal, (life) => this.#move(request, life));
     const member = this.#membership.requireMember();
-    // A manager's agent would also try its own former address.
+    // Name a manager's own new address first, or its agent would also try the former one.
     const managers = member.manager
       ? [member.manager.controlAddr, ...request.managers]
       : request.managers;
@@ -117,7 +120,7 @@ export class AddressReconciler {
         `this node would listen on ${listen.host}, which is not an address of this machine: ` +
           "name one with --listen-addr, or 0.0.0.0 for all",
       );
-    // On a full disk the move fails here, before the node is stopped.
+    // Save the unchanged membership first, so that on a full disk the move fails before the node is stopped.
     await this.#modules.state.save(before);
     const material = member?.tls.material ?? awaited?.material;
     const [peerHosts] = await Promise.all([
@@ -255,7 +258,7 @@ export class AddressReconciler {
     try {
       if (JSON.stringify(saved) !== JSON.stringify(await state.load())) await state.save(saved);
     } catch (error) {
-      // The next start finds the same addresses again.
+      // Only warn: the next start finds the same addresses again.
       log.warn({ reason: messageOf(error) }, "the node's addresses could not be saved");
     }
   }

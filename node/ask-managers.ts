@@ -15,7 +15,10 @@ export interface AskModules {
   readonly clock: Clock;
   /** Opens a connection to the manager at `addr` with the node's current credentials. */
   readonly connect: (addr: string) => ManagerConnection;
-  /** See `ReportRequest`. @default false */
+  /**
+   * Whether to leave out the parts of the report that need a probe of the disk or of a port.
+   * @default false
+   */
   readonly onlyState?: boolean;
   /** Multiplies the time limit of a manager that Raft reaches, and that is therefore slow at worst. @default 1 */
   readonly timeoutFactor?: number;

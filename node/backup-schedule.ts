@@ -112,7 +112,7 @@ export interface ScheduleOptions {
 export interface BackupPlaces {
   /** Where the default backups are. Nothing else is in that directory. */
   readonly defaultDir: string;
-  /** Where those of earlier memberships are. */
+  /** Where the default backups of the node's earlier swarm memberships are. */
   readonly formerDir: string;
   /** Replaces the default backups. @default none */
   readonly chosen?: ScheduleOptions | undefined;
@@ -124,7 +124,10 @@ export interface ManagerSettings {
   readonly unlockKey: Uint8Array | null;
   /** Whether the swarm's default backups are switched off. */
   readonly isOff: boolean;
-  /** Whether they wait for the upgrade of another manager. @default false */
+  /**
+   * Whether the default backups wait for the upgrade of another manager.
+   * @default false
+   */
   readonly isWaiting?: boolean;
 }
 
@@ -158,7 +161,10 @@ export class BackupSchedule {
   #made = 0;
   #failed = 0;
   #error = "";
-  /** Undefined while this node is not a manager, or they wait. None is ever due while they are switched off. */
+  /**
+   * Undefined while this node is not a manager, or the default backups wait for another manager's upgrade. No backup is
+   * ever due while they are switched off.
+   */
   #plan: Omit<BackupPlan, "expired"> | undefined;
 
   constructor(places: BackupPlaces, modules: ScheduleModules) {
@@ -198,7 +204,7 @@ export class BackupSchedule {
     if (!settings || settings.isOff || settings.isWaiting || this.#places.chosen) return;
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     const { newest } = planBackups(await namesIn(this.#dir), settings, this.#rule, clock.now());
-    // Names have whole seconds, and no backup replaces another.
+    // File names have whole seconds, and a backup never replaces another, so wait until the next second's name is free.
     const takenMs = (newest?.atMs ?? 0) + 1_000 - clock.now();
     if (takenMs > 0) await sleep(clock, takenMs, signal);
     await this.#mustHaveRoom(newest);
@@ -281,8 +287,8 @@ export class BackupSchedule {
   }
 
   /**
-   * Deletes the default backups that open without `unlockKey`, also unfinished ones. They are not encrypted anew, because
-   * a swarm restored from one would be locked with the earlier key, or with none.
+   * Deletes the default backups that can be read without `unlockKey`, including unfinished ones. They are not encrypted
+   * again with that key, because a swarm restored from one would be locked with the earlier key, or with none.
    */
   async #removeReadable(clusterId: string, unlockKey: Uint8Array): Promise<void> {
     const { defaultDir, formerDir } = this.#places;
@@ -292,14 +298,18 @@ export class BackupSchedule {
     const isKeyNew = outdated.some((name) => parseName(clusterId, name));
     for (const name of await namesIn(formerDir)) {
       const file = parseName(clusterId, name);
-      // After the restore of an old backup, another key is the later one, and no reason to delete the later state.
+      // A backup of an earlier membership with another key is deleted only if the unlock key has just changed.
+      // Otherwise an old backup may have been restored, and the other key is then the later one, whose later state must
+      // be kept.
       if (file && isOther(name) && (isKeyNew || file.keyTag === ""))
         await rm(join(formerDir, name), { force: true });
     }
     for (const name of outdated) await rm(join(defaultDir, name), { force: true, recursive: true });
   }
 
-  /** The Raft log is on the same disk, and needs the room more. */
+  /**
+   * Throws unless a backup would leave enough free space: the Raft log is on the same disk, and needs the room more.
+   */
   async #mustHaveRoom(newest: BackupFile | undefined): Promise<void> {
     const { bavail, bsize, blocks } = await statfs(this.#dir);
     const lastBytes = newest ? (await stat(join(this.#dir, newest.name))).size : 0;

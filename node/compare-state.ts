@@ -7,9 +7,9 @@ import type { Manager } from "../manager/manager.ts";
 import { agreementAmong } from "../model/state-comparison.ts";
 
 /**
- * The first comparison is early, because a disk goes back in time while its machine is off, and a restart forgets the result.
- * Until there is one, the pause doubles. An outvoted manager only
- * looks whether it has been elected.
+ * The pauses between comparisons. The first is short, because a disk can be rolled back while its machine is off, and a
+ * restart forgets the last result. Until there is a result, the pause doubles. A manager whose state differs from the
+ * majority's ("outvoted") only checks whether it has been elected, to hand leadership over.
  */
 const PAUSE_MS = { first: 1_000, later: 60_000, outvoted: 500 };
 

@@ -10,8 +10,8 @@ import { join } from "node:path";
 import type { HostPort } from "../lib/host-port.ts";
 
 /**
- * Interrupted writes of 0.1.0. They may hold the node's key in clear, and the key store, which removes its own
- * unfinished files when the key is sealed, does not know these names.
+ * Temporary files from interrupted writes of release 0.1.0. They may hold the node's key in clear, and the key store,
+ * which removes its own unfinished files when the key is encrypted, does not know these names.
  */
 const UNFINISHED_KEYS = ["swarm-node.key.tmp", "swarm-node.key.next.tmp"];
 

@@ -89,7 +89,7 @@ export class NodeDashboard implements Dashboard {
       client,
       origin,
       team: person.team,
-      // Without a quorum, or on a worker, the link must work all the same.
+      // Without a quorum, or on a worker, the session cannot be stored. The link must work all the same.
       storeSession: () =>
         sessions.open(person, client).catch((err: unknown) => {
           this.#modules.log.warn({ err }, "a session of the dashboard is kept in memory only");
@@ -107,7 +107,7 @@ export class NodeDashboard implements Dashboard {
   }
 
   upgrade(request: IncomingMessage, connection: Duplex, head: Buffer): void {
-    // It closes after an error, which is all that matters.
+    // Ignore errors: the connection closes after one, and nothing else needs to be done.
     connection.on("error", () => {});
     this.#load().then(
       ({ server }) => server.upgrade(request, connection, head),
@@ -123,7 +123,7 @@ export class NodeDashboard implements Dashboard {
     this.#port?.listener.closeAllConnections();
   }
 
-  /** Loaded on demand: most nodes never show it. */
+  /** Loads the dashboard's code on demand: most nodes never show it. */
   async #load(): Promise<Loaded> {
     if (!this.#loaded) {
       const { DashboardServer: PageServer } = await import("../dashboard/server/server.ts");

@@ -59,7 +59,8 @@ export class Disk {
           await handle.write(Buffer.alloc(WRITE_BYTES, i));
           await handle.datasync();
         });
-        // As many calls that need no disk show how long a busy event loop takes to notice their ends.
+        // Subtract the event loop's own delay. It is measured with the same number of calls, of a kind that needs no
+        // disk.
         const ownMs = await this.#time(() => handle.stat().then(() => handle.stat()));
         times.push(Math.max(MIN_MS, tookMs - ownMs));
       }

@@ -21,7 +21,10 @@ const CALL_MAX_MS = 3_000;
 
 const CONTAINER_ID = /[0-9a-f]{64}/g;
 
-/** In a shutdown it is stopped after the engine and before the network. SIGCONT leaves it time for its report. */
+/**
+ * The transient systemd unit that watches the engine. In a shutdown, it is stopped after the engine and before the
+ * network. Its kill signal is the harmless SIGCONT, which leaves it time for its report.
+ */
 const WATCH_UNIT = `systemd-run --no-block --collect --description=skep-engine-watch -p RuntimeMaxSec=600
   -p Before=docker.service -p After=network-online.target -p KillSignal=SIGCONT -p TimeoutStopSec=15`;
 const WATCH = `until systemctl is-active --quiet swarmd; do
@@ -34,7 +37,10 @@ function liveContainers(): readonly string[] {
   return [...new Set(groups.join().match(CONTAINER_ID))];
 }
 
-/** Leaves a unit that reports when no container is left, unless swarmd is back by then. Without it, the grace period applies. */
+/**
+ * Starts a systemd unit that outlives swarmd, and reports to the managers when no container is left, unless swarmd is
+ * back by then. Without that report, the leader waits for the node's usual grace period.
+ */
 export async function watchForEngineStop(stateDir: string): Promise<void> {
   const ids = liveContainers();
   if (ids.length === 0) return;
@@ -44,7 +50,10 @@ export async function watchForEngineStop(stateDir: string): Promise<void> {
   });
 }
 
-/** Reports the end of containers that were seen here. Any that is left, as with `live-restore`, may be a task's sidecar. */
+/**
+ * Reports to the managers that `containerIds` have ended. Reports nothing while any container is left, as with
+ * `live-restore`, because that may be a task's sidecar.
+ */
 export async function reportEngineStop(stateDir: string, containerIds: string[]): Promise<void> {
   const material = await new KeyStore({ stateDirectory: stateDir }, { clock }).load();
   if (!material || liveContainers().length > 0) return;

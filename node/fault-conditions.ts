@@ -1,4 +1,7 @@
-/** Managers report their faults when they are asked. A worker cannot be asked, so it has conditions for them. */
+/**
+ * A fault is an unexpected error that keeps recurring in some work of swarmd. Managers report their faults when they
+ * are asked. A worker cannot be asked, so it reports them as conditions of its node.
+ */
 import { onAbort } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
 import type { Fault, Faults } from "../lib/faults.ts";
@@ -12,7 +15,10 @@ export interface FaultConditionModules {
   readonly observe: (found: readonly Observation[]) => void;
 }
 
-/** Every role reads conditions. JavaScript's own errors are about code, but others may name what belongs to a team. */
+/**
+ * The condition for a fault. Users of every role can read conditions, so it quotes only JavaScript's own errors, which
+ * are about code. Other errors may name a team's objects.
+ */
 function observationOf({ loop, error }: Fault): Observation {
   const isAboutCode = /^(?:Type|Range|Reference)Error: /.test(error);
   const detail = isAboutCode ? error : "the log has the error";

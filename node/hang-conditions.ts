@@ -1,4 +1,7 @@
-/** A restart by the watchdog hides a fault, so the node has a condition for a day after it. */
+/**
+ * A restart by systemd's watchdog would hide that a process has hung, so the node reports a condition for a day after
+ * it.
+ */
 import { stat } from "node:fs/promises";
 import { sleep, type Clock } from "../lib/clock.ts";
 import type { Observation } from "../worker/conditions/damper.ts";

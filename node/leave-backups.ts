@@ -14,13 +14,19 @@ import { BackupFiles, type BackupFilesOptions } from "../worker/data/backup-file
 import { madeAtMsOf } from "./backup-schedule.ts";
 import type { Member, MemberModules } from "./member.ts";
 
-/** Deleting sets of many files takes a while, but a node must be able to leave a swarm that does not answer. */
+/**
+ * Timeout for the leader to delete this node's backups. Deleting many files takes a while, but a node must be able to
+ * leave a swarm that does not answer.
+ */
 const RELEASE_WAIT_MS = 120_000;
 
 /** A node must be able to leave even if its disk hangs. */
 const LAST_BACKUP_WAIT_MS = 30_000;
 
-/** Has the leader delete this node's sets of other nodes' volumes that the swarm has elsewhere, and returns a warning if any stay. */
+/**
+ * Has the leader delete the backups of other nodes' volumes that this node stores, if the swarm has them elsewhere too.
+ * Returns a warning if any stay.
+ */
 export async function leaveBackups(
   member: Member,
   options: BackupFilesOptions,
@@ -53,7 +59,10 @@ export async function leaveBackups(
   ];
 }
 
-/** Backs up the state of a manager that no other one goes on from. A failure does not keep it from leaving. */
+/**
+ * Backs up the swarm's state before a manager leaves, if it can reach no other manager that would keep that state. A
+ * failure does not keep it from leaving.
+ */
 export async function backUpLastState(
   { manager }: Member,
   { backUpState, clock, log }: MemberModules,

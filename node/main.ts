@@ -121,7 +121,8 @@ async function run(options: SwarmdOptions, isValidation: boolean): Promise<void>
     limitStop(log);
   } else await swarmd.node.depart(Departure.RESTART);
   await swarmd.stop();
-  // Only swarmd.service has this directory. While the machine shuts down, systemd starts no unit.
+  // Watch the engine only when running as swarmd.service, which alone has this runtime directory. The watch cannot
+  // start while the machine shuts down, because systemd then starts no unit.
   if (process.env["RUNTIME_DIRECTORY"] === "/run/swarm")
     await watchForEngineStop(options.stateDir).catch((error: unknown) =>
       log.info({ reason: messageOf(error) }, "a stop of the engine will not be reported"),

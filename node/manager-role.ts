@@ -19,7 +19,7 @@ export interface ManagerRoleModules
   readonly state: StateDir;
   readonly disk: Disk;
   readonly options: Pick<SwarmdOptions, "backups">;
-  /** See `OwnNode`. */
+  /** Starts a new cluster from this manager's state. Returns immediately. */
   readonly beginAnew: () => void;
   readonly accessPort?: ManagerModules["own"]["accessPort"];
   readonly stateBackup?: ManagerModules["own"]["stateBackup"];
@@ -113,7 +113,10 @@ export class ManagerRole {
     }
   }
 
-  /** Resolves when this manager was removed from the group or has lost entries, or when the role is closed. */
+  /**
+   * Resolves when this manager was removed from the group or has lost log entries that it had acknowledged, or when the
+   * role is closed.
+   */
   async unfit(signal: AbortSignal): Promise<void> {
     try {
       for await (const status of this.manager.raft.watchStatus(signal))

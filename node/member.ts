@@ -216,7 +216,8 @@ export class Member {
     const registered = this.#nextSession();
     this.worker?.findManagers(addrs);
     await abortable(registered, signal);
-    // The agent falls back to the managers that it knew before.
+    // The registration alone proves nothing about `addrs`, because the agent falls back to the managers that it knew
+    // before. So probe them.
     const answers = await probeManagers(addrs, this.#modules, signal);
     if (answers.some(({ failure }) => failure === "")) return;
     const failures = answers.map(({ addr, failure }) => `${addr} (${failure})`).join(", ");
@@ -294,16 +295,18 @@ export class Member {
    * `force`, tasks without data get no time to stop. Backups of the state are deleted only if other managers go on with it.
    */
   async leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
-    // A clone would remove the original from the group.
+    // A clone (a machine with a copy of another node's state directory) must not leave the Raft group: that would
+    // remove the original.
     const goesOn = !this.worker?.isClone && (await this.#role?.leaveGroup(signal));
     const removeBackups = (): Promise<void> =>
       this.#modules.state.removeStateBackups(this.#saved.clusterId);
-    // A leave that is resumed after a crash cannot tell whether the swarm goes on, and keeps what it finds.
+    // Delete the backups right away: a leave that is resumed after a crash cannot tell whether the swarm goes on, and
+    // keeps any that it finds.
     if (goesOn) await removeBackups();
     await this.worker?.announceLeave(force, signal);
     const graceNs = force ? 0 : undefined;
     await this.#end(() => this.worker?.clear(signal, graceNs) ?? Promise.resolve());
-    // The schedule may have made another one meanwhile.
+    // The backup schedule may have made another backup meanwhile.
     if (goesOn) await removeBackups();
   }
 
@@ -383,7 +386,7 @@ export class Member {
 
   async #openWorker(): Promise<void> {
     const address = dataPathOf(this.#saved);
-    // Raft may not know its members yet, and the saved ones may have moved.
+    // Add the local manager's address: Raft may not know its members yet, and the saved managers may have moved.
     const own = this.manager ? [this.manager.controlAddr] : [];
     const managers = [...new Set([...this.#knownAddrs, ...own])];
     const dial = nodeConnector(
@@ -445,7 +448,7 @@ export class Member {
     const { timeoutFactor } = this.#modules.options;
     const times = { nodeGraceMs, timeoutFactor };
     const start = { saved: this.#saved, managers, bootstrap, unlockKey, peerHosts, ...times };
-    // Loaded on demand, and in a turn of its own: the manager is more than half of the program.
+    // Loaded on demand, and in a separate turn of the event loop: the manager is more than half of the program.
     await this.#modules.clock.turn();
     const { ManagerRole: Role } = await import("./manager-role.ts");
     const parts = {
@@ -491,8 +494,9 @@ export class Member {
     const node = this.#session?.node;
     const running = this.#role?.manager;
     const { removed = false, hasLostEntries = false } = running?.raft.status() ?? {};
-    // It joins again as a new member, which votes only once it has caught up. A clone would remove the original,
-    // but gets no session.
+    // A manager that has lost log entries leaves the Raft group and joins again as a new member, which votes only once
+    // it has caught up. A clone must not do that, since it would remove the original. Requiring a session excludes it,
+    // because the leader gives a clone none.
     const isOriginal = node !== undefined && !this.worker?.isClone;
     const resigns = hasLostEntries && !removed && isOriginal;
     if (resigns) await this.#role?.resign(signal);
@@ -527,12 +531,13 @@ export class Member {
     this.#role = undefined;
     const hadOtherState = role.manager.isOutvoted || role.manager.agreement === "differs";
     await role.close();
-    // Otherwise its history would go on showing the changes that were given up, instead of the swarm's.
+    // If this manager's state differed from the others', set its log of who changed what aside. Otherwise that log
+    // would go on showing the changes that were given up, instead of the swarm's.
     if (hadOtherState) await this.#modules.state.setChangesAside();
     // A worker has no unlock key, so its private key is stored unencrypted.
     await this.#keys.lock(null);
-    // Kept until the node is known to become a worker: the group may have been started again without this node,
-    // from an older state.
+    // The Raft state is kept until the node is known to become a worker: the group may have been started again without
+    // this node, from an older state.
     await setStateAside(this.#modules.state.join("raft"), this.#modules.clock);
     this.#mayHaveStates = true;
     this.#saved = { ...this.#saved, raftPort: 0 };

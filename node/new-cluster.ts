@@ -88,7 +88,7 @@ export async function waitForFirstNode(
   const check = (): Promise<void> => {
     const { isLeading = false, store, raft, controlAddr } = manager() ?? {};
     const state = store?.view.node.get(nodeId)?.status?.state;
-    // A new address is written once there is a leader.
+    // After a change of address, the Raft group records the new one only once there is a leader, so wait for that too.
     const isFound = raft?.status().members.some((member) => member.controlAddr === controlAddr);
     if (isLeading && isFound && state === NodeState.READY) return Promise.resolve();
     return Promise.reject(unavailable("the node is not ready yet"));

@@ -316,7 +316,10 @@ function unusedFlags(flags: SwarmdFlags, given: readonly string[]): Record<strin
   );
 }
 
-/** A tool such as `swarmd raft` has its own `--state-dir`, and would work on the default directory. */
+/**
+ * Refuses swarmd's own flags before a subcommand. A tool such as `swarmd raft` has its own `--state-dir`, and would
+ * ignore the earlier one and work on the default directory.
+ */
 function refuseDaemonFlags(swarmd: Command, tool: Command): void {
   const [stray] = givenFlags(swarmd);
   if (stray !== undefined)
@@ -389,7 +392,7 @@ export function swarmdCommand(
       new Option("--docker-host <url>", "socket of the Docker Engine")
         .env("SKEP_DOCKER_HOST")
         .argParser(engineHost)
-        // If Skep serves Docker's socket, swarmd would connect to itself there.
+        // Prefer the engine's own socket: if Skep serves Docker's usual socket, swarmd would connect to itself there.
         .default(`unix://${existsSync(ENGINE_SOCKET) ? ENGINE_SOCKET : "/var/run/docker.sock"}`),
     )
     .addOption(

@@ -16,7 +16,10 @@ export function dataPathOf({ dataPathAddr, advertise }: SavedMembership): string
   return dataPathAddr || advertise.host;
 }
 
-/** Where the node listens for direct transfers. Senders connect to its data path. No host means all addresses. */
+/**
+ * Where the node listens for data that other nodes send to it directly. They connect to its data path address. No host
+ * means all addresses.
+ */
 export function transferAddressOf({ listen, dataPathAddr }: SavedMembership): TransferPortOptions {
   const isAny = listen.host === "" || isWildcard(listen.host);
   return { host: isAny ? undefined : dataPathAddr || listen.host, port: DEFAULTS.transferPort };
@@ -60,7 +63,7 @@ export function lostAddresses(
     const device = saved.holders?.[address];
     const isNeeded =
       isManager(saved) || (use !== AddressUse.LISTEN && address === dataPathOf(saved));
-    // The other uses of an advertised address move with it.
+    // Report each address once, by its first use: the other uses of an advertised address change along with it.
     if (device === undefined || !isNeeded || lost.has(address) || isOfHost(address, host)) continue;
     const [only = "", ...others] = candidates(address, device, host);
     const successor = only === "" || others.length > 0 ? "" : (named[use] ?? only);
@@ -130,7 +133,7 @@ export function movedTo(saved: SavedMembership, request: MoveRequest): SavedMemb
       advertise: (advertise ? interfaces : saved.interfaces)?.advertise,
       dataPath: (dataPathAddr || isCarried ? interfaces : saved.interfaces)?.dataPath,
     },
-    // An address that is given again may now be forwarded instead of local.
+    // Without the addresses that the user has just given: such an address may now be forwarded (NAT) instead of local.
     holders,
   };
 }

@@ -122,10 +122,11 @@ export async function openRaftMember(
     { ...modules, stateMachine },
     signal,
   );
-  // Raft's thread answers this from memory, also without a quorum. The watchdog does not count its waits for the disk.
+  // The watchdog probes Raft's thread with a request for its latencies, which the thread answers from memory, even
+  // without a quorum. The watchdog does not count the thread's waits for the disk.
   const unwatch = modules.watchdog?.watchThread(() => raft.latencies(new AbortController().signal));
   if (unwatch) raft.closed().then(unwatch, unwatch);
-  // Admission can take long, and a root rotation does not wait for it.
+  // The certificate may have changed meanwhile: admission can take long, and a root rotation does not wait for it.
   if (tls.material !== first) raft.updateTls(tls.material);
   const release = tls.onUpdate((material) => raft.updateTls(material));
   void raft.closed().then(release, release);
@@ -173,7 +174,10 @@ async function askToLeave(
   return true;
 }
 
-/** Has this member removed, through any other manager. Their Raft ports may refuse it, so all are tried. */
+/**
+ * Asks the other managers in turn to remove this member. All are tried, even those that Raft reports as unreachable,
+ * because their Raft ports may be refusing this member.
+ */
 export async function resignFromRaft(
   manager: Manager,
   modules: ConnectModules,

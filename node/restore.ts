@@ -33,7 +33,8 @@ export async function readBackup(
 
 /**
  * Writes the Raft state of a cluster that continues from `backup` with this node alone. `directory` must have none.
- * @param offsite see {@link Successor}
+ * @param offsite the off-site repository that the backup is from, if all nodes are lost; this machine then becomes a
+ * new node. See {@link Successor}
  */
 export async function writeRestored(
   backup: Backup,

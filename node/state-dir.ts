@@ -44,7 +44,7 @@ const NO_WRITES = ["ENOSPC", "EDQUOT", "EROFS"];
 const MEMBERSHIP_FILE = "node.json";
 /** The notifications that this manager sent while it had no leader. */
 export const NOTIFICATIONS_FILE = "notifications.json";
-/** Names its holder as `PID START_TIME`. */
+/** The lock file of the state directory. It names its holder as `PID START_TIME`. */
 const LOCK_FILE = "swarmd.pid";
 const GUARD_SUFFIX = ".guard";
 /** Exists while the node leaves its swarm. */
@@ -224,7 +224,10 @@ export class StateDir {
     await fs.rm(this.reserveFile, { force: true });
   }
 
-  /** Begins a new record of changes, and keeps the last one for whoever has to repeat them. */
+  /**
+   * Moves the log of who changed what aside, so that a new one begins. The old one is kept for whoever has to repeat
+   * those changes.
+   */
   async setChangesAside(): Promise<void> {
     await fs.rm(this.join("changes.replaced"), { recursive: true, force: true });
     await fs.rename(this.join("changes"), this.join("changes.replaced")).catch(onErrno(undefined));
@@ -236,11 +239,11 @@ export class StateDir {
   }
 
   /**
-   * Replaces the lock file, unless its holder still runs. No system call removes a file only if it is unchanged, so of two
-   * processes that have found it stale, one could remove the other's new file.
+   * Replaces the lock file, unless its holder still runs. No system call removes a file only if it is unchanged, so of
+   * two processes that have found it stale, one could remove the other's new file.
    *
-   * Invariant: a process removes a file that is not its own only while it holds that file's guard, and only if it has
-   * found under that guard that the file's holder has ended.
+   * Invariant: a process removes a file that is not its own only while it holds that file's guard (a second lock beside
+   * it, `FILE.guard`), and only if it has found under that guard that the file's holder has ended.
    */
   async #lock(): Promise<void> {
     const file = this.join(LOCK_FILE);
@@ -259,8 +262,9 @@ export class StateDir {
   }
 
   /**
-   * Creates the guard of `file`, and returns its path for the caller to unlink. It never waits: a holder that runs is about
-   * to lock the directory. A guard is a symlink, because that appears together with its holder's name, and needs no block.
+   * Creates the guard of `file`, and returns its path for the caller to unlink. It throws instead of waiting if the
+   * guard's holder runs, since that process is about to lock the directory. A guard is a symlink, because a symlink is
+   * created atomically with its content (the holder's name), and needs no disk block.
    */
   async #takeGuardOf(file: string, mine: string): Promise<string> {
     const guard = file + GUARD_SUFFIX;

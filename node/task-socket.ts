@@ -26,8 +26,8 @@ export function taskSocket(
 }
 
 /**
- * Opens the API on that socket too. Whoever may open the engine's socket may open this one, since both have the
- * same path in a container. If this fails, containers get the engine's own socket.
+ * Opens the API on the socket of `taskSocket` too. Whoever may open the engine's socket may open this one, since both
+ * have the same path in a container. If this fails, containers get the engine's own socket.
  */
 export async function openTaskSocket(
   api: Pick<ApiServer, "listen">,

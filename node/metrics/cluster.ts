@@ -138,7 +138,7 @@ interface TaskTotals {
 interface CountedService {
   readonly service: Service;
   readonly tally: TaskTally;
-  /** Its replicas that are not missed, because they are complete. */
+  /** The number of its replicas that have exited with 0 and are not restarted, and so do not count as desired. */
   readonly completed: number;
 }
 
@@ -215,8 +215,8 @@ const labelsOf = (state: UpdateStatusState): { readonly state: string } => ({
 });
 
 /**
- * The state of an update or rollback that is not over; undefined if there is none. A release that waits at one of
- * its own steps is `waiting`, not `paused`.
+ * The state of an update or rollback that is not over; undefined if there is none. An update that has reached one of
+ * its planned `wait` steps is `waiting`, not `paused`.
  */
 function updateStateOf(service: Service): string | undefined {
   if (isWaiting(service)) return "waiting";

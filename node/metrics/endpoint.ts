@@ -73,7 +73,7 @@ async function readFamilies(
   const [latencies, usage, examined] = await Promise.all([
     manager?.raft.latencies(limit.signal).catch(() => undefined),
     member?.worker?.measureTasks(limit.signal),
-    // On workers, each scrape would open a connection to every manager.
+    // Only managers run the health checks. On workers, each scrape would open a connection to every manager.
     manager && health?.(limit.signal).catch(failedCheck),
   ]);
   const facts = manager && { store: manager.store, counts: manager.counts, clock };

@@ -9,7 +9,10 @@ import type { Logger } from "../../lib/log.ts";
 import { readJsonSync } from "../../lib/stored-json.ts";
 import type { NotificationLogStore } from "./outbox.ts";
 
-/** Notification logs by the ID of their receiver. */
+/**
+ * Notification logs by the ID of their receiver (a webhook). A log has the findings that were reported and are still
+ * open, and the queue of notices to send.
+ */
 type NotificationLogs = Record<string, NotificationLog>;
 
 const hasEntries = ({ open, queue }: NotificationLog): boolean => open.length + queue.length > 0;

@@ -25,7 +25,7 @@ export interface NotifyingManager {
 export interface NotifierModules extends OutboxModules {
   /** Undefined while this node is not a manager. */
   readonly manager: () => NotifyingManager | undefined;
-  /** Examines the swarm as an operator of `team`; as an admin if that is empty. */
+  /** Gathers the facts for the health checks as an operator of `team`; as an admin if that is empty. */
   readonly facts: (signal: AbortSignal, team: string) => Promise<Facts>;
 }
 
@@ -43,7 +43,10 @@ function ownSender({ store: { view }, raft }: NotifyingManager): Sender {
   return senderOf(cluster, view.node.get(nodeId), nodeId);
 }
 
-/** A team's doctor also shows nodes and shared networks, but its receivers hear only of its own objects. */
+/**
+ * The findings for the receivers of `team`. `swarm doctor` also shows a team the findings about nodes and shared
+ * networks, but its receivers get only those about its own objects.
+ */
 function partOf(
   team: string,
   input: AlertInput,
@@ -55,8 +58,9 @@ function partOf(
 }
 
 /**
- * Sends findings to receivers. The leader reports all findings, and saves its notification logs in the store. A
- * missing leader is reported by each manager that notices it, with notification logs in a file.
+ * Sends findings (problems that the health checks report) to receivers (webhooks). The leader reports all findings, and
+ * saves its notification logs (what was reported, and what is still to be sent) in the store. A missing leader is
+ * reported by each manager that notices it, with notification logs in a file.
  */
 export class Notifier {
   readonly #modules: NotifierModules;
@@ -78,7 +82,8 @@ export class Notifier {
     const listeners = [...manager.store.view.receiver.all()].filter(({ spec }) => !spec?.heartbeat);
     const owners = new Set(term === 0 ? [] : listeners.map(({ spec }) => ownerOf(spec)));
     const ofLeader = new Map<string, AlertInput>();
-    // Side by side, so that a slow swarm delays the messages by one examination, however many teams there are.
+    // The teams are examined concurrently, so that a slow swarm delays the messages by one examination, however many
+    // teams there are.
     using examinations = linked(signal);
     await Promise.all(
       [...owners].map(async (team) => {
@@ -106,7 +111,7 @@ export class Notifier {
         if (input) steps.push([outbox, input]);
       }
     }
-    // Node warns of many listeners on an ordinary signal.
+    // Use a linked signal, because Node.js warns of many listeners on an ordinary one.
     using work = linked(signal);
     await Promise.all(
       steps.map(([outbox, input]) => outbox.step(input, elapsedMs, sender, work.signal)),

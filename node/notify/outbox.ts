@@ -19,7 +19,10 @@ const HEARTBEAT_MS = 60_000;
 /** Pause after a failed request. It doubles up to the maximum, unless the receiver asks for more. */
 const RETRY_MS = { first: 10_000, max: 60_000, askedMax: 600_000 };
 
-/** A notice is given up when it has been refused so often in a message of its own. */
+/**
+ * A notice (the news that a finding is new or resolved) is dropped after the receiver has refused it this many times as
+ * the only notice of a message.
+ */
 const REFUSALS_MAX = 3;
 
 const TEXT_CHARS_MAX = 300;
@@ -27,7 +30,10 @@ const TEXT_CHARS_MAX = 300;
 /** The outcome of a request made since the last save, if any: its error, or empty on success. */
 type Result = string | undefined;
 
-/** Where a receiver's notification log is saved. */
+/**
+ * Where a receiver's notification log is saved: the findings that were reported and are still open, and the queue of
+ * notices to send.
+ */
 export interface NotificationLogStore {
   readonly notificationLog: NotificationLog;
   save(
@@ -112,7 +118,10 @@ export class Outbox {
     await this.#save(error, signal);
   }
 
-  /** The receiver may have refused everything for a while. Findings that it has missed are new again if they last. */
+  /**
+   * Dequeues the accepted notices. The receiver may have refused everything for a while, so the findings whose notices
+   * were dropped count as unreported again, and are sent anew if they persist.
+   */
   #onAccepted(sent: number): void {
     this.#notificationLog = withoutOpen(this.#notificationLog, this.#unheard);
     this.#unheard = [];

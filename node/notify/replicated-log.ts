@@ -48,7 +48,10 @@ function toNotice(stored: ReportedFinding): Notice {
   };
 }
 
-/** Saves a notification log in its receiver's object, where the next leader finds it. Writes only what has changed. */
+/**
+ * Saves a notification log (the open findings and the queued notices) in its receiver's object in the store, where the
+ * next leader finds it. Writes only what has changed.
+ */
 export function replicatedLogStore(
   { id, spec, open, queue }: Receiver,
   { store, clock, isLeading }: LogStoreModules,
