@@ -8,7 +8,10 @@ export interface ResticCall {
   readonly env: NodeJS.ProcessEnv;
 }
 
-/** Before 0.16.1, restic takes the login of a REST server only from the address. That is in its environment too. */
+/**
+ * The repository's address with the REST server's login in it: before 0.16.1, restic takes the login only from there.
+ * The address is passed in the environment too, so the password stays off the command line.
+ */
 function withLogin({ repository, env }: RepositoryAccess): string {
   const { RESTIC_REST_USERNAME: name, RESTIC_REST_PASSWORD: password = "" } = env;
   if (name === undefined && password === "") return repository;
@@ -20,7 +23,7 @@ function withLogin({ repository, env }: RepositoryAccess): string {
 }
 
 export function callFor(access: RepositoryAccess): ResticCall {
-  // Before 0.16, restic does not know these variables.
+  // Pass these two variables as flags, because restic before 0.16 does not know them.
   const { RESTIC_CACERT: roots, RESTIC_TLS_CLIENT_CERT: own, ...others } = access.env;
   const flags = [
     ...(roots ? [`--cacert=${roots}`] : []),
@@ -29,7 +32,7 @@ export function callFor(access: RepositoryAccess): ResticCall {
   const env = {
     ...others,
     PATH: process.env["PATH"],
-    // For its cache, which is encrypted, and for the keys of ssh.
+    // Restic needs `HOME` for its cache, which is encrypted, and for the keys of ssh.
     HOME: homedir(),
     RESTIC_REPOSITORY: withLogin(access),
     RESTIC_PASSWORD: access.password,

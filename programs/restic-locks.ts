@@ -23,8 +23,9 @@ export interface LockCommands {
 }
 
 /**
- * `restic unlock` tests the process of a recent lock of this host by sending it SIGHUP. Restic ignores that signal, but
- * it ends most other programs, and one of them may have the ID by now, as after a reboot.
+ * Whether `restic unlock` could kill an unrelated process. It tests the process of a recent lock of this host by
+ * sending it SIGHUP. Restic ignores that signal, but it ends most other programs, and one of them may have the lock's
+ * PID by now, as after a reboot.
  */
 async function endangersProcess({ time, hostname: host, pid }: Lock): Promise<boolean> {
   if (host !== hostname() || systemClock.now() - Date.parse(time) > STALE_MS) return false;

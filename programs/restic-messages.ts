@@ -14,7 +14,7 @@ const UNLOCK_ADVICE = "the `unlock` command can be used to remove stale locks";
 const OWN_ADVICE =
   "if that process has ended, the first copy after half an hour removes its lock. Next: wait, or end that process if it hangs";
 
-/** With `--json`, 0.18 prints the error that ends it as an object. */
+/** The text of a line. With `--json`, restic 0.18 prints its fatal error as a JSON object. */
 function plain(line: string): string {
   if (!line.startsWith('{"message_type":"exit_error"')) return line;
   try {
@@ -24,7 +24,10 @@ function plain(line: string): string {
   }
 }
 
-/** As many of the last lines as fit, without stack traces, and with only the last of the retries. Empty if there are none. */
+/**
+ * The cause of a failure: as many of the last lines as fit, without stack traces, and with only the last message about
+ * a retry. Empty if there are no lines.
+ */
 export function causeIn(messages: string): string {
   const lines = messages
     .split("\n")
@@ -50,17 +53,23 @@ const DAMAGE = [
   /pack \w+: (does not exist|unexpected file size)/,
   /ReadFull\(<data\/.*(no such file|not exist|too short)/,
 ];
-/** A prune causes these in a reader without a lock, and a broken connection causes the last. Only a check can confirm them. */
+/**
+ * Messages that may or may not mean damage. A concurrent prune causes them in a restic that reads without a lock, and a
+ * broken connection causes `unexpected EOF`. Only `restic check` can confirm them.
+ */
 const DOUBTFUL =
   /not found in (the )?(repository|index)|ReadFull\(<data\/(?<pack>\w+).*(no such file|not exist|too short|unexpected EOF)/;
-/** A lock may be read while it is half written. */
+/** Messages about a lock file. They do not show damaged data: a lock may be read while it is half written. */
 const LOCK = /<lock\//;
 const PACK = /(?:pack|want) ([0-9a-f]{64})/;
 const REFUSAL =
   /Remove\(<snapshot\/\w+>\).*(\(40[13]\)|forbidden|denied|not permitted|unauthorized|not authorized)/i;
 const SKIPPED = /(could not|failed to) load snapshot|^Ignoring /;
 
-/** As many as one command line takes. The next check names the rest. */
+/**
+ * Maximum number of damaged packs that are collected: as many as fit on one command line. The next check names the
+ * rest.
+ */
 const PACKS_MAX = 500;
 
 /** What one run of restic has said. Each line is read, because the telling one may be far from the end. */

@@ -39,7 +39,7 @@ const LIST_MS = 10 * 60_000;
 /** After SIGINT, restic has this long to remove its lock. */
 const GRACE_MS = 5_000;
 
-/** Every ten seconds, so that the output of several days stays within its limit. */
+/** Makes restic report progress only every ten seconds, so that the output of several days stays within its limit. */
 const PROGRESS = { RESTIC_PROGRESS_FPS: "0.1" };
 
 /** Minor versions of 0.x. The first reads today's repositories, and the second has `repair packs`. */
@@ -59,7 +59,10 @@ type Options = Pick<ProgramOptions, "cwd" | "timeoutMs"> & {
 /** What makes restic read a file that its parent snapshot has: another size or mtime, another inode as well, or nothing at all. */
 export type Detection = "times" | "inodes" | "none";
 
-/** Linking a file changes its ctime. */
+/**
+ * Restic's flags for each kind of detection. The ctime is always ignored, because making a hard link to a file changes
+ * it.
+ */
 const DETECTION_FLAGS: Readonly<Record<Detection, readonly string[]>> = {
   times: ["--ignore-ctime", "--ignore-inode"],
   inodes: ["--ignore-ctime"],
@@ -239,12 +242,13 @@ export class Restic implements Repository {
           details: { reason: APPEND_ONLY },
         },
       );
-      // 0.14 would repeat a refused request for most of a minute.
+      // Stop at the first refusal: restic 0.14 would retry the refused request for most of a minute.
       program.child.stderr?.on(
         "data",
         () => program.signs.refusesDeletion && program.stop(refusal),
       );
-      // Its status says little: 0.18 ends with 0 when it has deleted nothing.
+      // Ignore the exit status for now, and list the snapshots instead: restic 0.18 exits with 0 even when it has
+      // deleted nothing.
       await ended(program).catch(() => signal.throwIfAborted());
       if (program.signs.refusesDeletion) throw refusal;
       const left = await this.list([], signal, true);
@@ -357,7 +361,10 @@ export class Restic implements Repository {
     }
   }
 
-  /** Data that a dump misses counts as damage only if a new restic, with the present index, misses it too. */
+  /**
+   * Waits for the end of `restic dump`. Data that the dump could not find counts as damage only if a new
+   * `restic check`, which reads the current index, misses it too.
+   */
   async #dumpEnded(program: Run, signal: AbortSignal): Promise<void> {
     try {
       await ended(program);
@@ -456,7 +463,8 @@ export class Restic implements Repository {
       for await (const chunk of input) await write(stdin, chunk, running.signal);
       stdin.end();
     } catch (error) {
-      // Restic takes the end of its input for the end of the data, so it must die first. If it has failed, it knows the cause.
+      // Kill restic before its input closes, or it would take that for the end of the data. If restic has failed by
+      // itself, its error is thrown, since that names the cause.
       if (!stdin.destroyed && !running.signal.aborted) program.stop(error);
       await end;
       throw error;
