@@ -3,7 +3,10 @@
 /** A field as `Message.number`. Both must never change as long as there is stored data. */
 export type FieldKey = string;
 
-/** Each message with its highest field number that managers leave out of their reports. */
+/**
+ * Each message with the highest of its field numbers that managers omit when they report to each other which fields
+ * they can store.
+ */
 const UNREPORTED = `
   Affinity 2, Annotations 2, AttachmentSpec 1, BlacklistedCertificate 1, CaConfig 5, CapacityRange 2, Certificate 6,
   Cluster 12, ClusterSpec 8, Config 3, ConfigReference 4, ConfigSpec 3, ContainerSpec 31, ContainerStatus 3,
@@ -23,7 +26,10 @@ const UNREPORTED = `
   Volume 8, VolumeAccessMode 4, VolumeAccessModeMountAccess 2, VolumeAttachment 3, VolumeInfo 4,
   VolumePublishStatus 5, VolumeSecret 2, VolumeSpec 8`;
 
-/** Each message with the numbers of its other fields. A leader of 0.6.0 holds back any of them that a manager does not report. */
+/**
+ * Each message with the numbers of its other fields. A leader of 0.6.0 does not write any of them that a manager does
+ * not report.
+ */
 const REPORTED = `
   Absence 1 2 270, AccessPort 1 2 3 4 5, AccessToken 1 2 3 4 5 6, AccessTokenSpec 1 2 3 4 5 460 680, AccountBinding 1
   2, Asker 1 2 3, Autoscale 1 2 3 4 5 6 7 8, BackupDamage 1 2, BackupKeepers 1 2, BackupOperation 1 1080, BackupStatus

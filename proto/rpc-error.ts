@@ -78,7 +78,7 @@ export function fromStatus(error: Partial<ServiceError>): SwarmError {
 /** Like {@link fromStatus}, for a user's request that was sent on to the leader. */
 export function fromLeaderStatus(error: Partial<ServiceError>): SwarmError {
   const found = fromStatus(error);
-  // Only errors of the transport have a cause.
+  // Only errors of the transport have a cause. So here gRPC itself says that the leader lacks the method.
   if (found.code === "unimplemented" && found.cause)
     return failedPrecondition(
       "the leader runs an older version of swarmd, which cannot do this, so nothing was changed. Next: swarm upgrade",

@@ -81,8 +81,8 @@ async function pump(
 }
 
 /**
- * Runs a handler with a Call whose signal follows the connection. Calls `reply` exactly once, with the result or
- * the error.
+ * Runs a handler with a Call whose signal follows the connection. If the authorization or the handler throws, calls
+ * `fail` with the error's status.
  */
 async function handle(
   call: AnyCall,

@@ -16,8 +16,8 @@ const STORED: readonly (keyof Messages)[] = ["StoreTransaction", "StoreSnapshotC
 const keyOf = (field: protobuf.Field): FieldKey => `${typeName(field.parent!)}.${field.id}`;
 
 /**
- * Each node sends its description, including this field, again to each new leader. A manager that drops parts of it
- * loses nothing, so it is always written.
+ * Each node sends its whole description again to each new leader. A manager that drops parts of it loses nothing, so
+ * all its fields are always written.
  */
 const SAID_ANEW: keyof Messages = "NodeDescription";
 
@@ -55,8 +55,9 @@ const OWN = reportedFields();
 export const STORABLE: string = OWN.join(" ");
 
 /**
- * The fields of this build that a manager cannot store if it reports `storable`. Those of the `baseline` are never
- * among them: a report that lacks one was stored before that manager's upgrade, or the manager is refused.
+ * The fields of this build that a manager cannot store if it reports `storable`. Those of the `baseline` (the oldest
+ * supported release) are never among them: a report that lacks one was stored before that manager's upgrade, or the
+ * manager is refused.
  */
 export function unstorable(
   storable: string,

@@ -18,7 +18,7 @@ export function volumesDigest(volumes: readonly ReportedVolume[]): string {
   );
 }
 
-/** The same for their generations; empty if they have none. */
+/** A digest of the volumes' generations (counters that rise with each start on a volume); empty if they have none. */
 export function generationsDigest(volumes: readonly Pick<VolumeCopy, "generation">[]): string {
   const lines = volumes.flatMap(({ generation }) => (generation > 0 ? String(generation) : []));
   return lines.length === 0 ? "" : digestOf(lines);

@@ -9,7 +9,10 @@ import {
 /** The call that lasts as long as a node is registered. */
 export const SESSION_PATH: string | undefined = DispatcherService.methods["session"]?.path;
 
-/** The calls that a node's stream carries. Logs, terminals and data have gRPC calls of their own. */
+/**
+ * The calls that are multiplexed over a node's single gRPC stream to a manager. Logs, terminals and data have gRPC
+ * calls of their own.
+ */
 export const CARRIED_PATHS: ReadonlySet<string | undefined> = new Set(
   [
     ...Object.values(DispatcherService.methods),

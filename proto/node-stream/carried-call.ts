@@ -4,14 +4,20 @@ import { StreamFrameKind, type StreamFrame } from "../generated.ts";
 import { asErrorCode } from "../rpc-error.ts";
 import { FRAME_BYTES, PART_BYTES, type Outbox } from "./outbox.ts";
 
-/** What a call may send before its reader gives credit. So this much, at most, is ahead of a heartbeat. */
+/**
+ * How much a call may send before its reader gives it more credit (flow control). So a heartbeat waits behind at most
+ * this much data of a call.
+ */
 export const CALL_WINDOW_BYTES = 128 << 10;
 /** As for gRPC calls. */
 export const MESSAGE_BYTES_MAX = 16 << 20;
 
 const NO_DATA = Buffer.alloc(0);
 
-/** One end of a call inside a node's stream. A slow reader or a large message delays no other call. */
+/**
+ * One end of a call that is multiplexed over a node's single gRPC stream to a manager. A slow reader or a large message
+ * delays no other call.
+ */
 export class CarriedCall {
   readonly #id: number;
   readonly #outbox: Outbox;

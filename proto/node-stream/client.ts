@@ -19,7 +19,10 @@ export interface NodeConnectionModules {
   readonly dial: () => Transport;
   /** Multiplies the time that the manager has to answer. */
   readonly timeoutFactor: number;
-  /** The last `StreamMessage.silence_ms` of any manager. A busy one may need long for its first message. */
+  /**
+   * The last `StreamMessage.silence_ms` of any manager: after how much silence it probes a node. Shared between
+   * connections, because a busy manager may take long to send its first message.
+   */
   readonly swarm: { silenceMs: number };
 }
 
@@ -101,7 +104,8 @@ export class NodeConnection {
       for await (const { frames, wantsAnswer, silenceMs } of stream) {
         this.#state = "open";
         onAnswer();
-        // A manager that has just started has few streams yet.
+        // Accept a lower value only from a probe during a session. A manager that has just started has few streams yet,
+        // and so reports too low a value.
         const { swarm } = this.#modules;
         swarm.silenceMs =
           this.#sessions > 0 && wantsAnswer ? silenceMs : Math.max(swarm.silenceMs, silenceMs);

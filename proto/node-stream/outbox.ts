@@ -7,7 +7,10 @@ export const PART_BYTES = 32 << 10;
 /** What a frame counts for besides its data. */
 export const FRAME_BYTES = 64;
 
-/** What one end of a node's stream has yet to send. Frames that arise together share a gRPC message. */
+/**
+ * What one end of the gRPC stream between a node and a manager has yet to send. Frames that arise together share a gRPC
+ * message.
+ */
 export class Outbox {
   readonly #wakeup = new AutoResetEvent();
   readonly #frames: StreamFrame[] = [];

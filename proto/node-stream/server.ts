@@ -23,7 +23,7 @@ export interface ServedStreamModules {
   /** Checks that the stream's caller may still use `path`, or else the stream. Throws as `ServeHooks.authorize` does. */
   readonly authorize: (path?: string) => Caller;
   readonly onError: (error: unknown, path: string) => void;
-  /** See `silenceMsOf`. */
+  /** After how much silence the manager probes a registered node. See `silenceMsOf`. */
   readonly silenceMs: () => number;
   /** Multiplies the time that the node has to answer. */
   readonly timeoutFactor: number;
@@ -111,7 +111,7 @@ export class ServedStream {
   #take(frame: StreamFrame): void {
     const served = this.#calls.get(frame.call);
     if (served) return frame.error ? cancel(served) : served.call.take(frame);
-    // Other frames were sent before the node learned that their call had ended.
+    // Ignore other frames for an unknown call: the node sent them before it learned that the call had ended.
     if (frame.kind !== StreamFrameKind.OPEN) return;
     if (this.#calls.size >= CALLS_MAX || this.#outbox.size >= UNSENT_FRAMES_MAX)
       throw new SwarmError("exhausted", "the node has too many calls in progress");

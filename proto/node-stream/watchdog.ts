@@ -3,12 +3,15 @@ import { afterAwake } from "../../lib/stalls.ts";
 
 /** A manager asks a node after this much silence and waits as long for the answer: a power cut is noticed within 4 s. */
 const SILENCE_MS_MIN = 2_000;
-/** With many nodes, the answers would keep the manager busy. */
+/** The silence grows with the number of nodes, because their answers would otherwise keep the manager busy. */
 const SILENCE_MS_PER_NODE = 10;
 const SILENCE_MS_MAX = 10_000;
 /** A node's times are longer than its manager's, so that only one side asks. */
 export const NODE_FACTOR = 1.5;
-/** A stream without a session may be silent for longer, because only a warning waits for its failure. */
+/**
+ * A standby stream (one without a session, to a manager that may lead next) may be silent for this many times longer,
+ * because only a warning depends on noticing its failure.
+ */
 const STANDBY_FACTOR = 6;
 /** Long silences end at multiples of this time, so that a manager wakes up once for many nodes. */
 const GROUP_MS = 500;
