@@ -46,8 +46,9 @@ export interface RaftStatus {
   /** Whether this node was removed from the configuration and must stop. */
   readonly removed: boolean;
   /**
-   * Whether its log lacks entries that it has acknowledged, because its disk went back in time. It then neither votes nor
-   * answers, and has to be replaced by a new member. @default false
+   * Whether its log lacks entries that it has acknowledged, because its disk was rolled back, as to a snapshot. It then
+   * neither votes nor answers, and has to be replaced by a new member.
+   * @default false
    */
   readonly hasLostEntries?: boolean;
   /**

@@ -30,7 +30,8 @@ export function hasUnappliedConfChange(s: RaftState): boolean {
 /** Campaigns if this member may: on an election timeout, or when the driver asks for it. */
 export function startElection(s: RaftState): void {
   if (s.role === "leader" || !s.promotable || hasUnappliedConfChange(s)) return;
-  // By voting for itself, it would break the promise that the leader's lease relies on.
+  // Do not campaign within an election timeout of the leader's last message. This member has promised not to vote for
+  // another candidate for that long, and the leader's lease relies on that.
   if (s.config.readMode === "lease" && s.contactElapsed < s.config.electionTicks) return;
   campaign(s, s.config.preVote ? "pre-vote" : "vote");
 }

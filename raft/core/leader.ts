@@ -15,7 +15,10 @@ import { becomeFollower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { Id } from "./types.ts";
 
-/** A leader's tick: checks the quorum and ends a transfer once per T, and sends heartbeats in between. */
+/**
+ * A leader's tick: checks the quorum and ends a transfer once per election timeout (T), and sends heartbeats in
+ * between.
+ */
 export function tickLeader(s: RaftState): void {
   s.heartbeatElapsed++;
   s.electionElapsed++;

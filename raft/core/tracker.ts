@@ -90,7 +90,7 @@ export class Tracker implements Acknowledgements {
     return quorumReached(this.#config.voters, this.#config.votersOutgoing, by);
   }
 
-  /** Whether a quorum has answered since the marks were last cleared. */
+  /** Whether a quorum has answered since the `recentActive` flags were last cleared. */
   quorumActive(): boolean {
     const active = new Map<Id, boolean>();
     for (const peer of this.#peers) active.set(peer.id, peer.recentActive);

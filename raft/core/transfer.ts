@@ -6,7 +6,8 @@ import type { Id } from "./types.ts";
 
 /** Tells `to` to campaign at once (Raft §3.10). */
 export function sendTimeoutNow(s: RaftState, to: Id): void {
-  // Whenever this message arrives, voters will ignore their promise to this leader.
+  // Give up the lease: once this message arrives, however late, voters ignore their promise not to elect another
+  // leader.
   s.lease.void();
   s.send(s.message("MsgTimeoutNow", to));
 }

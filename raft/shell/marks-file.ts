@@ -6,7 +6,11 @@ import { readJsonFile } from "./json-file.ts";
 
 const NAME = "marks.json";
 
-/** The marks in `directory`. They are only evidence, so they are not synced, and a full or damaged disk does not stop the member. */
+/**
+ * Stores in `directory` the marks of the other managers: the term and committed index that each is known to have had,
+ * which reveal a rolled-back disk. They are only evidence, so they are not synced, and a full or damaged disk does not
+ * stop the member.
+ */
 export function marksFile(directory: string, log: Logger): MarkStore {
   return {
     load() {

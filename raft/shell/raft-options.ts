@@ -43,7 +43,10 @@ export interface RaftOptions extends Omit<GrpcTransportOptions, "pingTimeoutMs">
   readonly kek?: Uint8Array | null;
   /** @default RAFT_TIMES.tickMs */
   readonly tickMs?: number;
-  /** T, in ticks. @default RAFT_TIMES.electionTicks */
+  /**
+   * The election timeout, in ticks.
+   * @default RAFT_TIMES.electionTicks
+   */
   readonly electionTicks?: number;
   /** How long a peer may take to answer an HTTP/2 ping. @default RAFT_TIMES.pingTimeoutMs */
   readonly pingTimeoutMs?: number;

@@ -19,9 +19,9 @@ export interface ApplyHooks {
 }
 
 /**
- * The apply thread of the asynchronous storage mode: passes committed entries to the host, and releases the
- * responses when the host has applied them. Configuration changes take effect at the same moment, so that the
- * configuration in force always matches the applied state.
+ * The apply thread of the asynchronous storage mode: passes committed entries to the host (the side that runs the state
+ * machine), and releases the responses when the host has applied them. Configuration changes take effect at the same
+ * moment, so that the configuration in force always matches the applied state.
  */
 export class ApplyQueue {
   readonly #hooks: ApplyHooks;

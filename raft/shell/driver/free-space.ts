@@ -3,15 +3,18 @@ import type { DiskReserve } from "../log/disk-reserve.ts";
 import { portError, type PortError } from "./port.ts";
 
 /**
- * With less free space than this, only urgent proposals are accepted. The rest is reserved for entries that others have
- * committed, and for LevelDB, which needs space to free space. A log that cannot grow ends the member.
+ * With less free space than this, only urgent proposals are accepted. The remaining space is reserved for entries that
+ * others have committed, and for LevelDB, which needs space to free space. A log that cannot grow ends the member.
  */
 export const FREE_BYTES_LOW = 64 * 1024 * 1024;
 
 /** Proposals are accepted again once this much space is free. */
 export const FREE_BYTES_ENOUGH = 96 * 1024 * 1024;
 
-/** The reserve leaves this much free, so that it does not keep a small disk below {@link FREE_BYTES_ENOUGH}. */
+/**
+ * The reserve (a file that holds disk space for the log) leaves this much free, so that it does not keep a small disk
+ * below {@link FREE_BYTES_ENOUGH}.
+ */
 const SPARE_BYTES = 128 * 1024 * 1024;
 
 /** Interval between two checks of the disk. */

@@ -8,7 +8,10 @@ import type { MembershipChanges } from "./membership-changes.ts";
 import type { FreeSpace } from "./free-space.ts";
 import type { Group } from "./group.ts";
 
-/** After this long without a message, the host is considered hung: this member must not lead. */
+/**
+ * After this long without a message, the host (the thread that runs the state machine) is considered hung: this member
+ * must not lead.
+ */
 const HOST_SILENCE_MS = 10_000;
 
 /** Interval between attempts of a failing leader to transfer leadership. */

@@ -3,7 +3,10 @@ import type { RaftCore } from "../../core/raft-core.ts";
 import type { Id, Status } from "../../core/types.ts";
 import type { LogStore } from "../log/log-store.ts";
 
-/** A term and a committed index that a member had on its disk. Neither ever falls, unless that disk goes back in time. */
+/**
+ * A term and a committed index that a member had on its disk. Neither ever falls, unless that disk is rolled back, as
+ * to a snapshot.
+ */
 export interface Mark {
   readonly term: number;
   readonly index: number;
@@ -21,8 +24,8 @@ export interface MarkStore {
 const SAVE_AGAIN_MS = 1_000;
 
 /**
- * Remembers how far each peer has come, and tells it so in every hello. Raft assumes that no disk forgets. This is how a
- * member learns that its own has, whoever leads by then.
+ * Remembers how far each peer has come, and tells the peer so in every connection's handshake. Raft assumes that no
+ * disk loses what it has acknowledged. From these marks a member learns that its own disk has, whoever leads by then.
  */
 export class PeerProgressRecord {
   readonly #core: RaftCore;
@@ -30,7 +33,10 @@ export class PeerProgressRecord {
   readonly #file: MarkStore;
   readonly #marks: Map<Id, Mark>;
   readonly #atStart: Mark;
-  /** Peers whose mark of this member may stem from this run. */
+  /**
+   * Peers that this process has heard from. Their mark of this member may be newer than this member's state at its
+   * start.
+   */
   readonly #heardFrom = new Set<Id>();
   /** Whether this member may have helped a leader into office in this run. */
   #hasElected = false;
@@ -83,7 +89,8 @@ export class PeerProgressRecord {
    * that peer connects, so the state at the start counts.
    */
   isBehind(from: Id, mark: Mark): boolean {
-    // The damage is done. The peer will withdraw if it has other entries, and without both there would be no quorum.
+    // This member may already have helped to elect the current leader, so it is too late to withdraw. The peer will
+    // withdraw if it has entries that the leader lacks, and without both of them there would be no quorum.
     if (this.#hasElected && this.#core.lead !== 0) return false;
     const now = { term: this.#core.term, index: this.#core.status().lastIndex };
     const own = this.#hasElected || this.#heardFrom.has(from) ? now : this.#atStart;

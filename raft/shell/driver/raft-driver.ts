@@ -19,7 +19,7 @@ export class RaftDriver {
   readonly #append: AppendWorker;
   readonly #parts: Parts;
   readonly #outbox: Outbox;
-  /** Called when the host has loaded the snapshot of {@link #restore}. */
+  /** Called when the host (the side that runs the state machine) has loaded the snapshot of {@link #restore}. */
   #restored: (() => void) | undefined;
   #turnDue = false;
   #term = 0;
@@ -182,7 +182,8 @@ export class RaftDriver {
         status.otherEntries(message.from);
         this.#core.stepDown();
       }
-      // Its vote could elect a leader that lacks committed entries.
+      // A withdrawn member (one whose log has lost entries, or contradicts the leader's) ignores all messages: its vote
+      // could elect a leader that lacks committed entries.
       if (status.isWithdrawn) return;
       peerProgress.note(message);
       if (this.#acknowledgesTooMuch(message)) continue;
@@ -213,14 +214,20 @@ export class RaftDriver {
     return at >= index && (store.term(at) ?? theirs) !== theirs;
   }
 
-  /** A follower with another history answers with its commit index. That must not end a sound leader. */
+  /**
+   * Whether a follower acknowledges entries beyond this leader's log. A follower with another history does, because it
+   * answers with its commit index. Such an answer is dropped, so that it cannot crash a healthy leader.
+   */
   #acknowledgesTooMuch({ type, term, reject, index }: Message): boolean {
     const core = this.#core;
     if (type !== "MsgAppResp" || reject || term !== core.term) return false;
     return index > this.#modules.store.lastIndex && index > core.status().lastIndex;
   }
 
-  /** A heartbeat never commits beyond what this member has acknowledged to its sender. */
+  /**
+   * Whether a heartbeat shows that this member has lost entries. A heartbeat's commit index never exceeds what this
+   * member has acknowledged to its sender.
+   */
   #showsLoss({ type, term, commit }: Message): boolean {
     const core = this.#core;
     return type === "MsgHeartbeat" && term >= core.term && commit > core.status().lastIndex;

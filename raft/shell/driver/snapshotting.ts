@@ -42,7 +42,10 @@ const INTERVAL_BYTES = 64 * 1024 * 1024;
 /** Maximum number of concurrent transfers to other members. */
 const TRANSFERS_MAX = 2;
 
-/** The snapshot is read this often. At a start, its damage could no longer be repaired from memory. */
+/**
+ * The stored snapshot is verified this often. Damage must be found while the member runs: after a restart, the snapshot
+ * could no longer be replaced from the state in memory.
+ */
 const VERIFY_MS = 3_600_000;
 
 /** The pause between attempts to replace a damaged snapshot, for a disk that damages or refuses each one. */
@@ -80,12 +83,15 @@ export class Snapshotting {
   #current: Snapshot | null;
   /** The last snapshot that could not be read. It matters while it is the current one. */
   #damaged: Snapshot | null = null;
-  /** Monotonic. */
+  /** When the snapshot is verified next, on the monotonic clock. */
   #verifyAtMs: number | undefined;
   #replaceAtMs = -Infinity;
   /** Bytes applied since the last snapshot was requested. */
   #bytesSince = 0;
-  /** The snapshot being taken: "asked" until the host has captured its state, then its position. */
+  /**
+   * The snapshot being taken: "asked" until the host (the side that runs the state machine) has captured its state,
+   * then its position.
+   */
   #taking: { key: SnapshotKey; membership: Membership } | "asked" | null = null;
   /** Received completely, but not installed yet. */
   #received: readonly Snapshot[] = [];
@@ -175,7 +181,10 @@ export class Snapshotting {
     }
   }
 
-  /** Whether a snapshot at `key` would take the place of the current one. An idle swarm has no later index for a damaged one. */
+  /**
+   * Whether a snapshot at `key` would take the place of the current one. A damaged one may be replaced at the same
+   * index, because an idle swarm has no later index.
+   */
   #supersedes({ index }: SnapshotKey): boolean {
     const current = this.#current?.meta.index ?? 0;
     return index > current || (index === current && this.#isDamaged);

@@ -57,7 +57,10 @@ export class StatusReport {
     this.publish();
   }
 
-  /** After a forced new cluster, an old member can connect before its removal is applied. */
+  /**
+   * Whether the evidence of `member` counts. That of a removed member does not: after a forced new cluster, an old
+   * member can connect before its removal is applied.
+   */
   #counts(member: Id): boolean {
     return member !== 0 && !this.#modules.group.isRemoved(member);
   }
@@ -91,7 +94,8 @@ export class StatusReport {
     }));
     const removed = this.#removed || group.isRemoved(id);
     const status = { id, term, role, leaderId: lead, commit, applied, leading, members, removed };
-    // The host acts on these, so the membership must be replayed first.
+    // Report lost or contradicting entries only once the log is replayed up to its commit index at the start. The host
+    // acts on these flags, and needs the replayed membership for that.
     if (!this.isWithdrawn || applied < this.#commitAtStart) return status;
     const reason = this.#counts(this.#rival) ? { hasOtherEntries: true } : { hasLostEntries: true };
     return { ...status, leaderId: 0, ...reason };

@@ -13,8 +13,9 @@ export function headFileFormat(content: Uint8Array): number {
 }
 
 /**
- * The second copy of the head, in a file with two slots that are written in turn. It is written after the journal
- * or the database, so it is never newer than those.
+ * The "anchor": a second copy of the log store's head (its description of itself, with the hard state and the last
+ * index), in a file with two slots that are written in turn. It is written after the journal or the database, so it is
+ * never newer than those.
  */
 export class HeadFile {
   readonly #fd: number;

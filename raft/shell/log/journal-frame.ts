@@ -14,7 +14,9 @@ const OPERATION_BYTES = 4 + 1;
 /** Frames are padded to a multiple of this size. */
 const ALIGNMENT_BYTES = 8;
 
-/** One write in the journal: its database operations, including the new head. */
+/**
+ * One write in the journal: its database operations, including the new head (the log store's description of itself).
+ */
 export interface JournalFrame {
   readonly sequence: number;
   readonly operations: readonly LogOperation[];

@@ -21,8 +21,8 @@ const SYNC_WEIGHT = 1 / 8;
 const syncAside = promisify(fdatasync);
 
 /**
- * The page cache keeps data that was written in one call as one unit, and later small writes then cost as much as
- * the whole unit.
+ * The file is filled in writes of this size, because the page cache keeps data that was written in one call as one
+ * unit, and later small writes then cost as much as the whole unit.
  */
 const FILL_BYTES = 4096;
 

@@ -26,7 +26,10 @@ import {
 import { takeBytes, type LogWindow } from "./log-window.ts";
 import { damaged, storageError } from "./storage-error.ts";
 
-/** Maximum number of packs that one batch of a compaction removes, so that no batch delays appends for long. */
+/**
+ * Maximum number of packs (consecutive entries stored as one value) that one batch of a compaction removes, so that no
+ * batch delays appends for long.
+ */
 const COMPACT_PACKS_MAX = 1024;
 
 export interface LevelLogStoreOptions extends LogDiskOptions {

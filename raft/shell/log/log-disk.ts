@@ -30,7 +30,10 @@ const OVERFLOW_BYTES = 3 * 1024 * 1024;
 const FRAME_BYTES_MAX = 8 * 1024;
 
 export interface LogDiskOptions {
-  /** Directory of `log/` (LevelDB), `journal` and `head` (the anchor); created with mode 0700. */
+  /**
+   * Directory of `log/` (LevelDB), `journal` and `head` (the "anchor": a second copy of the store's head record, which
+   * reveals a database that has lost writes); created with mode 0700.
+   */
   readonly directory: string;
   /** Size of the journal; 0 writes everything to the database. @default JOURNAL_BYTES */
   readonly journalBytes?: number;

@@ -74,8 +74,9 @@ async function snapshotDamage(
 }
 
 /**
- * Verifies a stopped member's log, anchor and snapshot, and calls `each` with every entry. The contents of the
- * journal are moved to the database, as at any start; nothing else changes. Damage is reported, not thrown.
+ * Verifies a stopped member's log, anchor (the file with a second copy of the log's head record) and snapshot, and
+ * calls `each` with every entry. The contents of the journal are moved to the database, as at any start; nothing else
+ * changes. Damage is reported, not thrown.
  */
 export async function inspectRaft(
   directory: string,

@@ -115,7 +115,7 @@ async function moveAside(directory: string, clock: Pick<Clock, "now">): Promise<
   return replaced;
 }
 
-/** The newest by name is not always the newest, because a clock may have been set back. */
+/** Removes the oldest replaced states, but never `newest`, which may not sort last by name if a clock was set back. */
 async function removeOldest(directory: string, newest: string): Promise<void> {
   const others = replacedStates(directory).filter((each) => each !== newest);
   for (const each of others.slice(0, -(REPLACED_STATES_MAX - 1)))

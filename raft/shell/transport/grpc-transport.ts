@@ -46,7 +46,7 @@ interface Self {
  */
 const OLD_ROOTS_MS = 30_000;
 
-/** gRPC over mutual TLS, with a one-way stream per peer, direction and class. */
+/** gRPC over mutual TLS, with a one-way stream per peer, direction and class of messages (appends, or all others). */
 export class GrpcTransport implements Transport {
   readonly addr: string;
   readonly #options: GrpcTransportOptions;

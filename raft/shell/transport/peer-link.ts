@@ -15,8 +15,9 @@ import { RECEIVE_BYTES_MAX } from "./frames.ts";
 import { MANAGER_SERVER_NAME } from "./peer-identity.ts";
 
 /**
- * An attempt costs some milliseconds of CPU time, which a group that has just lost a member needs for its election.
- * A peer that comes back says hello, and this node then connects at once.
+ * The backoff between connection attempts. They are not more frequent because each costs some milliseconds of CPU time,
+ * which a group that has just lost a member needs for its election. A peer that comes back sends its hello (the
+ * handshake), and this node then connects at once.
  */
 const RECONNECT: Backoff = { firstMs: 250, maxMs: 2000, factor: 2 };
 
