@@ -9,8 +9,9 @@ import { incomingName } from "../contract/local-volume.ts";
 import { syncPathSync } from "../lib/durable-file.ts";
 
 /**
- * Undoes a swap of 0.3.0 that was killed before its commit. That release moved the old data into the incoming volume,
- * which is discarded after a failure.
+ * Undoes a replacement of a volume's data that release 0.3.0 began, and that was killed before its commit. That release
+ * moved the old data into the incoming volume (`NAME.skep-incoming`, which receives the new data), and that volume is
+ * discarded after a failure.
  * @param path the volume's data directory, which is missing
  */
 export function convertInterruptedSwap(path: string, disk: Pick<typeof fs, "renameSync">): void {

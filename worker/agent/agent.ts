@@ -33,7 +33,10 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly onManagers: (addrs: readonly string[]) => void;
 }
 
-/** Permanently drops the node's identity and tasks if `error` rejects it as a clone. Returns whether it did. */
+/**
+ * Permanently drops the node's identity and tasks if `error` rejects it as a clone: a second machine with a copy of
+ * another node's state directory. Returns whether it did.
+ */
 async function yieldIfClone(error: unknown, { cloneMark, tasks }: AgentModules): Promise<boolean> {
   const refusal = cloneRefusalOf(error);
   if (!refusal) return false;
@@ -61,7 +64,7 @@ class Agent {
   #lastSessionId = "";
   /** Why the last attempt at each manager has ended, since the node was last registered. */
   readonly #lastCauses = new Map<string, string>();
-  /** The time that all nodes need to connect to one manager, as the last leader has stated it. */
+  /** The time that all nodes together need to connect to one manager, as the last leader has stated it. */
   #connectAllMs = 0;
   /** Monotonic time of the current session's registration. */
   #registeredAt: number | null = null;
@@ -101,7 +104,10 @@ class Agent {
       this.#turn?.abort(cancelled("another manager leads"));
   }
 
-  /** Idle connections have the old certificate, and the managers may accept the node with the new one. */
+  /**
+   * Handles a new certificate. Closes the idle connections, which have the old one, and ends the wait for the next
+   * attempt, since the managers may accept the node with the new one.
+   */
   #onCertificate(): void {
     this.#spare.close();
     this.#standbys.keep([], this.#isWaiting ? "" : this.#addr, 0);

@@ -30,7 +30,10 @@ export class Assignments {
   #digest = new AssignmentDigest();
   #sequence = 0;
 
-  /** Whether a leader has sent the set since this agent started. Stored tasks may be those of another version. */
+  /**
+   * Whether a leader has sent the assignments since this agent started. Only then may a new session resume from the
+   * node's tasks: those loaded from disk may have been stored by another version.
+   */
   get isResumable(): boolean {
     return this.#sequence > 0;
   }

@@ -13,8 +13,9 @@ export interface CloneMarkModules {
 }
 
 /**
- * Remembers that the leader has refused this machine as a clone, until it leaves the swarm. Otherwise it would take the
- * node over, with outdated volumes, whenever the original restarts.
+ * Remembers that the leader has refused this machine as a clone (a second machine with a copy of a node's state
+ * directory), until it leaves the swarm. Otherwise it would take the node over, with outdated volumes, whenever the
+ * original restarts.
  */
 export class CloneMark {
   readonly #file: string;

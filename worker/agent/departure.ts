@@ -71,7 +71,7 @@ export class Announcement {
     signal: AbortSignal,
   ): Promise<boolean> {
     await this.#until(() => !isStopping(), { maxMs: STOPPING_MAX_MS }, signal);
-    // The leader has yet to hear that they have ended.
+    // Wait until the leader has heard that the tasks have ended.
     return this.#until(isEmpty, { maxMs: CONFIRMATION_MAX_MS, aloneMaxMs: 0 }, signal);
   }
 

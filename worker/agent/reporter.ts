@@ -18,7 +18,10 @@ const REPORT_PERIOD_MS = 50;
  */
 const PROGRESS_PERIOD_MS = 250;
 
-/** How long the steps of a start are kept from a busy leader. Most tasks run by then, and cost one write instead of three. */
+/**
+ * How long a starting task's intermediate states are withheld from a busy leader. Most tasks run by then, and cost one
+ * write instead of three.
+ */
 const DEFER_MS = 10_000;
 
 /** Maximum time that a caller waits until the managers know a task's status: they may be unreachable. */
@@ -42,7 +45,10 @@ function hasError({ state, err, container }: TaskStatus): boolean {
   return state === TaskState.RUNNING && (err !== "" || Boolean(container?.notReady));
 }
 
-/** Whether the status only shows progress. The managers must know early that a task may write to a volume. */
+/**
+ * Whether the status only shows progress, and so may be withheld from a busy leader. That of a task with mounts may
+ * not: the managers must know early that it may write to a volume.
+ */
 function isDeferrable({ desiredState, spec }: Task, { state, err }: TaskStatus): boolean {
   return isStarting(state, desiredState) && err === "" && taskMounts(spec).length === 0;
 }

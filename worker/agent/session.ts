@@ -42,7 +42,10 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const ADMISSION_TIMEOUT_MS = 60_000;
 /** The longest pause before a report is repeated for which the leader had no room. */
 const REPORT_AGAIN_MS = 5_000;
-/** Delay of a heartbeat that is sent early because clients have begun to wait for a task, milliseconds. */
+/**
+ * Delay of a heartbeat that is sent early because client connections are waiting for a task of their service to serve,
+ * milliseconds.
+ */
 const AWAITED_PAUSE_MS = 100;
 /** Delay before the assignments are requested again, in case they are still inconsistent. */
 const REOPEN_DELAY_MS = 100;
@@ -76,7 +79,11 @@ export interface SessionModules extends BaseModules {
   readonly onMessage: (message: SessionMessage) => void;
   /** The agent's identity claim at registration. */
   readonly claim: SessionClaim;
-  /** Called after each heartbeat with the addresses of this node's clones. @default none */
+  /**
+   * Called after each heartbeat with the addresses of this node's clones: other machines with a copy of its state
+   * directory.
+   * @default none
+   */
   readonly onClones?: (addrs: readonly string[]) => void;
   /** Called after each heartbeat with the time that all nodes need to connect to one manager. */
   readonly onSpread: (ms: number) => void;

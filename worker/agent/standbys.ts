@@ -42,7 +42,7 @@ export class Standbys {
 
   /**
    * Opens the missing connections to `addrs`, each at a random time within `spreadMs`, and closes all others. `current`
-   * has the session, and stays as it is.
+   * is the manager with the session: no connection to it is opened, and an open one is kept.
    */
   keep(addrs: readonly string[], current: string, spreadMs: number): void {
     for (const [addr, standby] of this.#byAddr)

@@ -43,16 +43,17 @@ const STEP_WARN_PERIOD_MS = 60_000;
 /** Maximum wait for the exit code of a task that has failed to start. */
 const LAST_FACTS_MS = 2_000;
 /**
- * How long a task without a link may still turn out to have exited. Its link goes with its process, but the engine
- * shows it as running until it has cleaned up. Counting that as a loss would fail a job that succeeded, and repeat it.
+ * How long a task that has lost its network interface on an overlay may still turn out to have exited. The interface
+ * disappears with the task's process, but the engine shows the task as running until it has cleaned up. Counting that
+ * as a lost interface would fail a job that succeeded, and repeat it.
  */
 const OWN_EXIT_MS = 3_000;
 
 type Work = Exclude<Step["kind"], "none" | "advance">;
 
 /**
- * The container of a status without new runtime facts. It tells the managers that a task that was shut down may have
- * run, so a container that was only created is included only after a failure or an interruption.
+ * The `container` field for a status without new runtime facts. To the managers, that field means that a task which was
+ * shut down may have run, so a container that was only created is included only after a failure or an interruption.
  */
 function containerAfter(before: TaskStatus, to: Progress): TaskStatus["container"] {
   const { state, interruption = Interruption.NONE } = to;
@@ -84,8 +85,8 @@ export interface RunnerModules extends Pick<BaseModules, "clock" | "log"> {
 }
 
 /**
- * Takes one task through its life cycle: asks the machine for the next step, lets the runtime execute it, and
- * records the result.
+ * Takes one task through its life cycle: asks the state machine (`nextStep`) for the next step, lets the runtime
+ * execute it, and records the result.
  */
 export class TaskRunner {
   readonly #modules: RunnerModules;
@@ -221,7 +222,10 @@ export class TaskRunner {
     }
   }
 
-  /** A recovering engine may still carry out the start of an abandoned task. */
+  /**
+   * Stops whatever is left of a task that was given up after an interruption. A recovering engine may still carry out
+   * its start.
+   */
   async #stopRemains(signal: AbortSignal): Promise<void> {
     try {
       await this.controller().shutdown(signal, this.graceNs);
@@ -234,7 +238,10 @@ export class TaskRunner {
     }
   }
 
-  /** No grace period: the task's successor may be writing to the same volumes. */
+  /**
+   * Stops an ended task whose container was found running again. It gets no grace period, because its successor may be
+   * writing to the same volumes.
+   */
   async #stopRevived(signal: AbortSignal): Promise<void> {
     this.#mayBeRevived = false;
     try {
@@ -270,15 +277,15 @@ export class TaskRunner {
     this.#current = { kind, link };
     try {
       const to = await this.#outcome(kind, link.signal);
-      // The runtime's facts are not needed for a task that was only prepared. Of one that is to be removed, they tell only
-      // whether it has saved files as it stopped, which its slot needs after a scale-up.
+      // The runtime's facts are not needed for a task that was only prepared. For one that is to be removed, they
+      // matter only if it may have saved files as it stopped: its slot needs those files after a scale-up.
       const maySave = hasImplicitVolumes({ ...this.#task, status: this.#status });
       const needsFacts =
         kind !== "prepare" && (maySave || !isClearable(to.state, this.#task.desiredState));
       const facts = needsFacts ? await this.controller().facts(link.signal) : null;
       await this.#record(this.#skipStates({ ...to, err: to.err || (facts?.warning ?? "") }), facts);
     } catch (error) {
-      // Cancelled: the machine decides what is next.
+      // The step was cancelled: `nextStep` decides what follows.
       if (link.signal.aborted) return;
       if (error instanceof InvariantError) throw error;
       await this.#fail(kind, error, link.signal);
@@ -381,7 +388,10 @@ export class TaskRunner {
     }
   }
 
-  /** Adds the image volumes that have got files to the status that the task's end is recorded from. */
+  /**
+   * Adds the image volumes (those that only the image declares) that now have files to the current status, from which
+   * the task's final status is made.
+   */
   async #noteFilledVolumes(): Promise<void> {
     const filled = (await this.#controller?.filledImageVolumes?.()) ?? [];
     const { container } = this.#status;
@@ -389,7 +399,7 @@ export class TaskRunner {
     this.#status = { ...this.#status, container: { ...container, filledImageVolumes: filled } };
   }
 
-  /** The same for the files that it has changed as it stopped. */
+  /** Adds to the current status the volumes that store the mounted files which the task has changed as it stopped. */
   async #noteFileVolumes(signal: AbortSignal): Promise<void> {
     if (fileVolumeNames(this.#task).length === 0) return;
     const late = new SwarmError("deadline", "the runtime does not answer");

@@ -238,8 +238,9 @@ export class TaskSet {
   }
 
   /**
-   * Waits for a previous task of the replica that the managers could not wait for. Either their state has gone back, and they
-   * do not know it, or they gave it up while this node was away, and it has an image volume that no spec shows.
+   * Waits for a previous task of the replica that the managers could not wait for. Either their state was rolled back,
+   * so that they do not know that task, or they gave the task up while this node was away, and it has a volume that
+   * only its image declares, which no spec shows.
    */
   async #untilAlone(task: Task, signal: AbortSignal): Promise<void> {
     const isPrevious = (other: Task): boolean =>
@@ -303,7 +304,10 @@ export class TaskSet {
     reporter.report(task, status);
   }
 
-  /** A failure must not hold up running tasks. The data plane retries by itself. */
+  /**
+   * Passes the host-mode ports on to the data plane. A failure is only logged: it must not hold up running tasks, and
+   * the data plane retries by itself.
+   */
   async #passPortsOn(): Promise<void> {
     try {
       await this.#modules.onHostModePorts?.(this.#hostModePorts.all);

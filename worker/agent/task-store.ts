@@ -142,7 +142,9 @@ class LevelTaskStore implements TaskStore {
   }
 }
 
-/** A missing file means the first format, so a full disk does no harm here. */
+/**
+ * Writes the format file. Errors are ignored: a missing file means the first format, so a full disk does no harm here.
+ */
 async function sayFormat(dir: string): Promise<void> {
   const text = `${JSON.stringify({ version: FIRST_FORMAT })}\n`;
   await writeFile(join(dir, FORMAT_FILE), text, { flag: "wx", mode: 0o600 }).catch(

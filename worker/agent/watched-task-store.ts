@@ -54,7 +54,10 @@ export class WatchedTaskStore implements TaskStore {
     }
   }
 
-  /** A timer alone: each step of each task is saved, and an abort signal with its reason costs more than the write. */
+  /**
+   * Rejects if `saving` takes too long. It uses a plain timer, because each step of each task is saved, and an abort
+   * signal with its reason costs more than the write.
+   */
   #inTime(saving: Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       const cancel = afterAwake(this.#clock, SAVE_TIMEOUT_MS, () => {

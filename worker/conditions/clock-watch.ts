@@ -2,7 +2,10 @@ import { CLOCK_SKEW_MS_MAX, skewText } from "../../contract/node-conditions.ts";
 import type { ClockOffset, SwarmTime } from "../../proto/generated.ts";
 import type { Observation } from "./damper.ts";
 
-/** After the leader's clock jumps, the majority's time is outdated for fewer heartbeats than this. */
+/**
+ * A skew is reported only after this many heartbeats have shown it. After the leader's clock jumps, the time that it
+ * reports for the majority of nodes is outdated for fewer heartbeats than this.
+ */
 const HEARTBEATS_MIN = 4;
 
 /** A skew is cleared below this value, so that one near the limit does not flap. */

@@ -32,7 +32,10 @@ export interface Machine {
   memory(): Promise<Supply | undefined>;
 }
 
-/** By device and directory. Finding one takes a call for each directory above, and each call wakes two threads. */
+/**
+ * Cache of mount points, by device and directory. Finding one takes a call for each parent directory, and each call
+ * wakes two threads.
+ */
 const mountPoints = new BoundedMap<string, string>(100);
 
 async function mountPointOf(path: string): Promise<string> {
@@ -50,7 +53,8 @@ export const thisMachine: Machine = {
   async disk(path, writes) {
     const { bavail, bfree, blocks, bsize, ffree, files } = await statfs(path);
     await access(path, constants.W_OK).catch((error: unknown) => {
-      // The engine may write where this process may not.
+      // Only a read-only file system counts. Other errors are ignored, because the engine may write where this process
+      // may not.
       if (isErrnoException(error, "EROFS")) throw error;
     });
     // Since Linux 6.12, an ext4 that has turned read-only after an error stays mounted as writable.
@@ -92,7 +96,8 @@ export async function watchMachine(
   let before: readonly Observation[] = [];
   let checks = 0;
   const look = async (path: string, isOptional: boolean): Promise<readonly Observation[]> => {
-    // The call is still awaited: every further hanging call would occupy a thread.
+    // After the timeout, report the disk as failing but keep awaiting the call: every further hanging call would occupy
+    // a thread.
     const cancel = afterAwake(clock, DISK_TIMEOUT_MS, () => {
       const hung = { reason: "disk-failing", subject: path, detail: "it does not answer" } as const;
       conditions.observe("machine", [...before, hung]);
