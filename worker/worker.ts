@@ -95,7 +95,10 @@ export interface WorkerModules
   readonly tlsInfo: () => NodeTlsInfo | null;
   /** Its addresses that the machine no longer has, for its description. @default none */
   readonly lostAddresses?: () => readonly LostAddress[];
-  /** What the node could store as a manager, for its description. @default nothing */
+  /**
+   * The fields of the swarm's state that the node's version could store as a manager, for its description.
+   * @default nothing
+   */
   readonly storable?: () => string;
   /** Registers a listener for changes of the trusted roots; returns the unsubscriber. @default never called */
   readonly onTlsUpdate?: (listener: () => void) => () => void;
@@ -213,7 +216,8 @@ export class Worker {
     const managers = this.#managerList();
     const announcement = this.#announcement;
     const describe = async (inner: AbortSignal): Promise<NodeDescription> => {
-      // An announcement does not wait for the engine, which may hang.
+      // The announcement that swarmd is about to exit reuses the last description, so that it does not wait for the
+      // engine, which may hang.
       if (announcement.departure === Departure.NONE || !this.#described)
         this.#described = await this.#describeSoon(network, inner);
       return { ...this.#described, departure: announcement.departure };
@@ -235,7 +239,8 @@ export class Worker {
       onClock: (found: readonly Observation[]): void => this.conditions.observe("clock", found),
       cloneMark: this.#cloneMark,
       onClones: (addrs: readonly string[]): void => this.#observeClones(addrs),
-      // Both may change during the registration, before anything listens.
+      // The departure and the requested bind sources may both change during the registration, before anything listens
+      // for changes.
       hasNews: (sent: NodeDescription): boolean =>
         announcement.departure !== Departure.NONE || this.#binds?.isAnswered(sent.binds) === false,
     };

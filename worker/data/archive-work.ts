@@ -1,6 +1,6 @@
 /**
- * Packs and verifies backup archives for direct transfers between nodes. When the leader relays an archive, it does
- * this itself.
+ * Packs and verifies backup archives that one node sends directly to another. When the leader relays an archive, the
+ * leader does both itself.
  */
 import { Readable } from "node:stream";
 import { invalid, SwarmError } from "../../lib/errors.ts";

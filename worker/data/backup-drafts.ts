@@ -1,4 +1,7 @@
-/** Drafts: new backups, which are not listed until the leader has verified that their backup set is consistent. */
+/**
+ * Drafts: new backups, which are not listed until the leader has verified that their backup set (one backup of all
+ * volumes of a replica) is consistent.
+ */
 import { dirname, join } from "node:path";
 import { sha256Hex } from "../../lib/sha256.ts";
 import { checked, orElse } from "./backup-directory.ts";

@@ -1,6 +1,6 @@
 /**
  * The scheduled backups that this node keeps, mostly of other nodes' volumes. An archive is `volumes/ID`, and
- * `volume-index/ID.json` holds its origin and checksum. Incremental sets are in `trees/tree-store.ts`.
+ * `volume-index/ID.json` holds its origin and checksum. Incremental backups ("trees") are in `trees/tree-store.ts`.
  */
 import { createHash } from "node:crypto";
 import { basename, dirname, join } from "node:path";

@@ -10,7 +10,10 @@ const INSPECT_WAIT_MS = 1_000;
 
 type Lane = "local" | "network";
 
-/** Answers the leader's question about bind sources, for the node's description. */
+/**
+ * Reports, in the node's description, what this node has at the source paths of bind mounts. The leader names the
+ * paths.
+ */
 export class BindReports {
   readonly #paths: HostPaths;
   readonly #clock: Clock;

@@ -56,7 +56,8 @@ async function* loadImage(
 ): AsyncIterable<AccessOutput> {
   const { id = "", layers = [] } = work.image ?? {};
   if (id === "") throw invalid("an image needs an id");
-  // Knowing an id must not be enough for a sender that has to prove its layers.
+  // For a team's upload (`layerSources`), the archive is required even if the node has the image: the sender has to
+  // prove that it has the layers, and knowing the image's id must not be enough.
   const isThere =
     !work.layerSources && (await store.list(pinnedTo(work.name, id), signal)).length > 0;
   const knownLayers = isThere

@@ -40,7 +40,10 @@ import { takeOverSource } from "../runtime/volume-source.ts";
 const SPARE_BYTES = 64 << 20;
 const SPARE_SHARE = 0.1;
 
-/** One step of a transfer, on one volume of this node. */
+/**
+ * One step of a move, backup or restore, on one volume of this node. New data is first written to a temporary
+ * "incoming" volume (`NAME.skep-incoming`), and a commit then swaps it in.
+ */
 export class VolumeStep {
   readonly #work: VolumeWork;
   readonly #name: string;
@@ -102,8 +105,9 @@ export class VolumeStep {
   }
 
   /**
-   * Finishes an interrupted transfer of an old anonymous volume's files to this image volume. Otherwise the step would
-   * miss those files, or they would later overwrite committed data.
+   * Finishes an interrupted transfer of an old anonymous volume's files to this image volume: the named volume that
+   * keeps the files of an anonymous mount for the replica's next task. Otherwise the step would miss those files, or
+   * they would later overwrite committed data.
    */
   async #settleSource(): Promise<void> {
     if (!isImageVolume(this.#name)) return;
@@ -195,8 +199,8 @@ export class VolumeStep {
   }
 
   /**
-   * Runs `read` on the volume while its tasks are stopped or paused, or on its clone. Fails if a pause ended before the
-   * reading did.
+   * Runs `read` on the volume while its tasks are stopped or paused, or on a clone that was made during a pause. Fails
+   * if a pause ended before the reading did.
    */
   async *#whileFixed(
     read: (frozen: Frozen | undefined, signal: AbortSignal) => AsyncIterable<AccessOutput>,
@@ -296,15 +300,16 @@ export class VolumeStep {
     const name = this.#name;
     await store.create(name, this.#work.labels, signal);
     const volume = { name, path: await this.#pathOf(name) };
-    // Write the new generation under a temporary name first, so that a full disk fails before the swap. With the old
-    // generation, the new data would look like a rolled-back snapshot, and another copy could seem newer.
+    // Write the new generation (the number beside each copy of a volume that shows which is the latest) under a
+    // temporary name first, so that a full disk fails before the swap. With the old generation, the new data would look
+    // like a rolled-back snapshot, and another copy could seem newer.
     const publishNote = await prepareNote(volume.path, FILLED, this.#work.generation);
     // The swap is the commit: once `undoInterruptedSwap` has run after a crash, the volume has all of the old data or all of the new.
     // The old data is deleted only afterwards, and only on request.
     const replaced = await swapData(volume, incoming, this.#clock.now(), { store, signal });
     // Publish the generation only after the swap, or the old data could look like the latest copy. A crash in between
-    // leaves new data with the old generation. That is safe: no record expects a higher one until this step has answered,
-    // and the source still exists.
+    // leaves new data with the old generation. That is safe: none of the leader's records expects a higher one until
+    // this step has answered, and the source still exists.
     await publishNote();
     const isKept = replaced !== "" && !this.#work.dropReplaced;
     if (replaced !== "" && !isKept) await store.remove(replaced, signal);

@@ -120,7 +120,10 @@ export function withoutRepeats(lines: readonly LogMessage[]): readonly LogMessag
   });
 }
 
-/** See `LogRead`. For a task that is being removed, a missing log is expected. */
+/**
+ * When the task ended, if it has run and should still have a log (`LogRead.endedAtMs`). Undefined for a task that is
+ * being removed, whose log is expected to be missing.
+ */
 function endOf({ task, status }: TaskRunner): number | undefined {
   const { state, container, timestampMs } = status;
   const hasRun = state === TaskState.FAILED || Boolean(container?.containerId);

@@ -9,7 +9,10 @@ const CHECK_MS = 100;
 /** Time allowed for a program's other ports once it listens on one, milliseconds: it may not use them all. */
 export const OTHER_PORTS_MAX_MS = 3_000;
 
-/** The target ports of a task for which nodes hold clients while no task of its service serves. */
+/**
+ * The target ports of a task for which nodes "hold" clients: they keep a client's connection waiting while no task of
+ * the service serves.
+ */
 export function heldPorts({ serviceId }: Task, maps: OverlayMaps): readonly number[] {
   const ingress = [...maps.values()].find(({ network }) => network.ingress);
   const service = ingress?.services.get(serviceId);

@@ -19,8 +19,8 @@ export function isSticky({ clientPolicy }: WithPolicy): boolean {
 }
 
 /**
- * Whether swarmd itself answers the published port: the kernel can neither write a header nor hold clients until a task
- * serves. Without a header, the kernel still routes to serving tasks.
+ * Whether swarmd itself answers the published port: the kernel can neither write a PROXY protocol header nor keep
+ * clients waiting until a task serves. Without a header, the kernel still routes to serving tasks.
  */
 export function isRelayed(
   service: WithPolicy & Pick<OverlayService, "holdsClients">,
@@ -30,7 +30,7 @@ export function isRelayed(
   return isHeld || headerOf(service, port) !== ClientPolicyProxyProtocol.NONE;
 }
 
-/** The header that connections to a published port begin with. */
+/** The PROXY protocol header that connections to a published port begin with. */
 export function headerOf(
   { clientPolicy }: WithPolicy,
   { protocol }: Pick<PortConfig, "protocol">,

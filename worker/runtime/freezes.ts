@@ -1,4 +1,7 @@
-/** Fixes the volumes of a replica at one moment: as clones where those can be made quickly, or else by keeping its tasks paused. */
+/**
+ * A "freeze" keeps the volumes of a replica as they were at one moment, for a backup: as clones where those can be made
+ * quickly, or else by keeping its tasks paused.
+ */
 import { constants, readdirSync } from "node:fs";
 import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -27,11 +30,11 @@ interface Volume {
 }
 
 export interface Pause {
-  /** Aborts with the cause, before they are resumed. */
+  /** Aborts with the cause, before the tasks are resumed. */
   readonly signal: AbortSignal;
-  /** Throws unless they have been paused all the time until now. */
+  /** Throws unless the tasks have been paused all the time until now. */
   verify(): Promise<void>;
-  /** Returns when they run again. They are resumed even if `signal` aborts. */
+  /** Returns when the tasks run again. They are resumed even if `signal` aborts. */
   end(signal: AbortSignal): Promise<void>;
 }
 
@@ -65,7 +68,7 @@ export interface FreezesModules extends Pick<BaseModules, "clock" | "log"> {
   readonly pause: (work: FreezeWork, signal: AbortSignal) => Promise<Pause>;
 }
 
-/** For a freeze with `may_copy`. */
+/** For a freeze that may clone volumes by copying their files (`may_copy`). */
 export interface Copying {
   /** Is used where reflinks do not work. */
   readonly copies: Cloner;
@@ -121,7 +124,8 @@ export class Freezes {
     const { clock, reflinks } = this.#modules;
     if (!/^\w+$/.test(id) || this.#open.has(id)) throw invalid("a freeze needs an id of its own");
     const note = join(this.#dir, `${id}.json`);
-    // Skep does not write to a directory that a volume binds, or beside it.
+    // Clone only if every volume has a data directory of its own: Skep does not write to a directory that a volume
+    // binds, or beside it.
     const clones = volumes.every(({ path }) => path) ? volumes.map((one) => cloneDir(id, one)) : [];
     const cloneOf = (volume: Volume): string => join(cloneDir(id, volume), "data");
     try {

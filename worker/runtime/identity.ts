@@ -57,7 +57,8 @@ export function resolveIdentity(text: string, accounts: AccountFiles = HOST_ACCO
   const uid = idOf(entry ? entry[2] : user, `user ${user}`);
   if (group) return { uid, gid: resolveGroup(group, accounts) };
   if (entry) return { uid, gid: idOf(entry[3], `the group of user ${user}`) };
-  // Images expect group 0, as in a container. Among the node's own files, that group opens the manager's socket.
+  // A number without an account gets group 0, which images expect, as in a container. Among the node's own files it
+  // gets `nogroup` instead, because group 0 can open the manager's socket.
   return { uid, gid: accounts === HOST_ACCOUNTS && uid !== 0 ? NO_GROUP : 0 };
 }
 

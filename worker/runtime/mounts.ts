@@ -38,7 +38,13 @@ export function placeClusterMounts(
   });
 }
 
-/** How often an empty image volume is looked at. If the node is lost, its last report decides whether the replica waits. */
+/**
+ * How often an empty image volume (a named volume in place of an anonymous one) is checked for files. If the node is
+ * lost, its last report decides whether the replica has data there, and so waits for the node.
+ */
 export const EMPTY_VOLUME_PERIOD_MS = 500;
-/** The same once all have files. It also limits the reports of a volume whose files come and go. */
+/**
+ * The interval once all of a task's image volumes have files. It also limits the reports of a volume whose files come
+ * and go.
+ */
 export const FILLED_VOLUME_PERIOD_MS = 30_000;

@@ -62,7 +62,9 @@ export interface StoredVolume {
   readonly path: string;
   /** The node directory that the volume is bound to. It is backed up, but never written. */
   readonly boundDir?: string;
-  /** The data directory of an anonymous volume whose files it gets when their container has stopped. */
+  /**
+   * The data directory of an anonymous volume whose files are moved into this volume when their container has stopped.
+   */
   readonly source?: string | undefined;
   readonly labels: Readonly<Record<string, string>>;
   /** Whether a running or starting container uses it. For tasks, the leader knows that anyway. */
@@ -116,7 +118,7 @@ export interface BackupStore {
   read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Removes a backup if it exists. */
   remove(id: string, signal?: AbortSignal): Promise<void>;
-  /** One of the steps that make or copy an incremental set. */
+  /** One of the steps that make or copy an incremental backup. */
   treeStep(
     work: BackupFileWork,
     input: AsyncIterable<Uint8Array>,

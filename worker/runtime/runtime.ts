@@ -37,7 +37,10 @@ export interface TaskFiles {
   volume(volumeId: string): string;
 }
 
-/** A task's interface on an overlay: one end of a link whose other end is in the node's fabric. */
+/**
+ * A task's interface on an overlay: one end of a link whose other end is in the fabric, the network namespace with the
+ * node's overlays.
+ */
 export interface TaskInterface {
   readonly networkId: string;
   /** Name for the engine: that of the network, with a number for each additional subnet. */
@@ -118,13 +121,19 @@ export interface TaskFacts {
   readonly ports: readonly PortConfig[];
   /** Its volumes that were created with another driver or other options than its spec has. @default none */
   readonly outdatedVolumes?: readonly string[];
-  /** See `ContainerStatus.imageVolumes`. @default none */
+  /**
+   * The named volumes in which the node keeps the task's anonymous volumes (`ContainerStatus.imageVolumes`).
+   * @default none
+   */
   readonly imageVolumes?: readonly string[];
-  /** See `ContainerStatus.filledImageVolumes`. @default none */
+  /** Those of `imageVolumes` that have files. @default none */
   readonly filledImageVolumes?: readonly string[];
-  /** See `ContainerStatus.changedFiles`. @default none */
+  /** The targets of writable secrets that were changed on this node, but are in no volume. @default none */
   readonly changedFiles?: readonly string[];
-  /** See `ContainerStatus.setAsideFiles`. @default none */
+  /**
+   * The names of the files and volumes on this node with changes to a writable secret that the task does not have.
+   * @default none
+   */
   readonly setAsideFiles?: readonly string[];
   /** Whether its processes are frozen. @default false */
   readonly isPaused?: boolean;
@@ -200,11 +209,16 @@ export interface TaskController {
   /** The current facts; null before the task was started, unless a failed start has left an exit code. */
   facts(signal: AbortSignal): Promise<TaskFacts | null>;
   /**
-   * `TaskFacts.filledImageVolumes`, read from the disk alone: an engine that is stopped lets its containers save their data,
-   * and then gives no facts. @default none
+   * `TaskFacts.filledImageVolumes`, read from the disk alone: an engine that shuts down lets its containers save their
+   * data, but cannot be asked for `facts` afterwards.
+   * @default none
    */
   filledImageVolumes?(): Promise<readonly string[]>;
-  /** The same for the volumes of changed files, which belong to `TaskFacts.imageVolumes`. Call it when the task has ended. @default none */
+  /**
+   * Like `filledImageVolumes`, for the volumes of changed writable secrets, which belong to `TaskFacts.imageVolumes`.
+   * Call it when the task has ended.
+   * @default none
+   */
   lastFileVolumes?(signal: AbortSignal): Promise<readonly string[]>;
   /** Whether a backup has had the task paused at any time since the monotonic time `sinceMs`. @default never */
   wasFrozenSince?(sinceMs: number): boolean;

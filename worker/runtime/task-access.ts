@@ -18,7 +18,10 @@ export interface ExecRequest {
   readonly stdin: boolean;
   /** Size of the command's terminal; null = plain pipes. */
   readonly terminal: TerminalSize | null;
-  /** For a command in a process. @default that of the task */
+  /**
+   * For a command in a process task: the limits that apply because a non-admin has specified it.
+   * @default that of the task
+   */
   readonly confinement?: Confinement | null;
 }
 

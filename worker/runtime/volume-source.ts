@@ -1,6 +1,7 @@
 /**
- * Hands the files of an anonymous volume on to a named one. An adopted container keeps writing to its
- * anonymous volume, so the intent is noted first, as a link beside the named volume's data. It outlasts a reboot.
+ * Moves the files of an anonymous volume, the "source", into a named one. A running container keeps writing to its
+ * anonymous volume, so the pending move is first noted as a link beside the named volume's data, which outlasts a
+ * reboot.
  */
 import { readlinkSync } from "node:fs";
 import { readlink, rename, rm, symlink } from "node:fs/promises";

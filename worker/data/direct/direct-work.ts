@@ -54,8 +54,9 @@ async function* divert(
 }
 
 /**
- * One node's part in a direct transfer; see `DirectWork`. The connection stays open until `session` aborts, so the
- * leader learns the cause of a failure before the peer reports a broken connection.
+ * One node's part in a direct transfer, whose data goes from node to node instead of through the leader (`DirectWork`).
+ * The connection stays open until `session` aborts, so the leader learns the cause of a failure before the peer reports
+ * a broken connection.
  */
 export async function* directOutputs(
   direct: DirectWork,

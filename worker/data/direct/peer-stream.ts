@@ -27,7 +27,9 @@ export interface PeerStreamModules {
   readonly onBroken: (reason: string) => void;
 }
 
-/** The data of a direct transfer, in both directions. The caller closes the socket. */
+/**
+ * The data of a transfer over a direct connection between two nodes, in both directions. The caller closes the socket.
+ */
 export class PeerStream implements Disposable {
   readonly #socket: Duplex;
   readonly #modules: PeerStreamModules;

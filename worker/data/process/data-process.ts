@@ -81,8 +81,8 @@ class DataProcess {
     const id = ++this.#lastId;
     clearTimeout(this.#idleTimer);
     this.#jobs.set(id, { input: input?.[Symbol.asyncIterator](), parent, signal });
-    // Read in this order, a delay between the two clocks errs on the safe side: fewer files count as unchanged
-    // (`settledBeforeMs`).
+    // The machine's clock is read first, so a delay between the two readings puts the job's clock ahead of swarmd's.
+    // That is the safe side: scans then count fewer files as unchanged (`settledBeforeMs`).
     const originMs = machineMs() - clock.monotonic();
     const searchPath = process.env["PATH"];
     const started = this.#call("start", id, { version: VERSION, name, args, searchPath, originMs });

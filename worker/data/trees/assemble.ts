@@ -119,7 +119,7 @@ async function linkFiles(
 
 /**
  * Returns the index of the tree, which is on disk by then.
- * @throws SwarmError `invalid` if the files have come from a stored set, and differ from its checksums
+ * @throws SwarmError `invalid` if the files have come from a stored backup, and differ from its checksums
  */
 export async function assemble(
   assembly: Assembly,

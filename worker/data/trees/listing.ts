@@ -52,7 +52,7 @@ export interface Entry {
    * change could go unnoticed.
    */
   readonly stamp: string;
-  /** In a stored set: the checksum of content and metadata. */
+  /** In a stored backup: the checksum of content and metadata. */
   readonly sum?: string | undefined;
 }
 
@@ -104,7 +104,7 @@ export function looksSame(a: Entry, b: Entry): boolean {
   return a.type === b.type && a.mtime === b.mtime && (a.type !== "f" || a.size === b.size);
 }
 
-/** Throws `unimplemented` if one more entry is too much for an incremental set. */
+/** Throws `unimplemented` if one more entry is too much for an incremental backup. */
 export function mustFit(count: number, path: string, pathsBytes: number): void {
   if (count >= ENTRIES_MAX)
     throw new SwarmError("unimplemented", `the volume has more than ${ENTRIES_MAX} files`);
@@ -261,7 +261,8 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
   // sender gives no checksums.
   const offersSums = root !== undefined && "offersSums" in root && root.sum === undefined;
   const facts = { length: sent.length, unstamped, offersSums };
-  // A replica may be paused, so sort and check again only if the list is out of order, as from 0.6.0.
+  // The replica may be paused for this backup and waiting, so sort and check again only if the list is out of order, as
+  // it is from a node of 0.6.0.
   if (isSortedTree && sent.length > 0) return { ...own, ...facts };
   const listing = await spool.sort(own, ({ entry }) => sortKey(entry.path));
   await mustBeTree(picked(listing, ({ entry }) => entry));

@@ -143,7 +143,8 @@ async function save(job: Job, parentId: string): Promise<string> {
 /**
  * Returns the ID of a snapshot that has all of `tree`. A failure may leave other snapshots, which the leader never
  * marks as complete.
- * @throws SwarmError `unimplemented` if the set must go as an archive, `invalid` if it or the repository is damaged
+ * @throws SwarmError `unimplemented` if the backup must go off-site as an archive, `invalid` if it or the repository is
+ *   damaged
  */
 async function copyTree(
   tree: StoredTree,

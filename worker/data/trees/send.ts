@@ -35,7 +35,10 @@ import { Totals } from "./totals.ts";
 /** Below this size, sending the files is about as fast as staging them. */
 const STAGED_BYTES_MIN = 8 << 20;
 
-/** The stages being sent. The volume is released by then, so another backup of it may begin, and must not use the same stage. */
+/**
+ * The stages being sent. The volume itself is not read by then, so another backup of it may begin, and must not use the
+ * same stage.
+ */
 const stagesInUse = new Set<string>();
 
 /** Tells the leader that the volume is no longer being read, so that its tasks can resume. */
@@ -51,7 +54,7 @@ export function isRelease(output: AccessOutput): boolean {
 
 export interface TreeSource {
   readonly path: string;
-  /** The directory to read instead of `path`. */
+  /** A point-in-time copy of the volume, to read instead of `path`. */
   readonly clone: string | undefined;
   /** The directory for a local copy of the wanted files, on the volume's file system. */
   readonly stage: string | undefined;
@@ -180,7 +183,7 @@ export async function* sendVolume(
   }
 }
 
-/** Sends a stored set, whose `index` has checksums. */
+/** Sends a stored backup, whose `index` has checksums. */
 export async function* sendStored(
   path: string,
   index: Spooled<Entry>,

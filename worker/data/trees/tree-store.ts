@@ -222,8 +222,8 @@ export class TreeStore {
   }
 
   /**
-   * The earlier tree whose files the new one shares. It must have the same data ID and team, since other data under
-   * this name may be another team's.
+   * The earlier tree whose files the new one shares. It must have the same team and data ID (which all copies and
+   * backups of the same data share), since other data under this name may be another team's.
    */
   async #basisFor(backup: StoredBackup, replaces: boolean): Promise<StoredTree | undefined> {
     const all = await this.#beside(this.#root, backup.id);

@@ -161,7 +161,7 @@ function host({ inspection }: NetworkFacts): Checked {
   return { well: "the engine's firewall rules, connection tracking", findings };
 }
 
-/** The worker raises the condition itself, also while no overlay is in use. */
+/** Not marked with `asCondition`: the worker raises this node condition itself, also while no overlay is in use. */
 function mounts({ hasPrivateEngine }: NetworkFacts): Checked {
   const evidence = `${PRIVATE_MOUNTS_EFFECT}: ${PRIVATE_MOUNTS_REMEDY}`;
   const found = finding(FindingLevel.BROKEN, PRIVATE_MOUNTS, evidence, PRIVATE_MOUNTS_COMMAND);
@@ -212,7 +212,8 @@ function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: Netw
       const { nodeId, address, underlay } = first.path;
       const all = [first, ...others];
       const heard = all.filter(({ path }) => isHeard(path.address));
-      // While a fault is new, what was heard may have arrived before it.
+      // The loss counts as one-way only once the path has long been silent. While the fault is new, the packets that
+      // were heard from the other node may have arrived before it began.
       const isOneWay = heard.some(({ path }) => isLongSilent(path));
       const ifHeard = isOneWay
         ? "its own packets arrive, so those sent to it are lost on the way or by its firewall"

@@ -11,7 +11,10 @@ export const WAIT_MS = 500;
 const ROUNDS_MAX = 30;
 /** After this many losses, no further path is probed alone: each loss costs {@link WAIT_MS}. */
 const LOST_ALONE_MAX = 12;
-/** Maximum paths measured at once. That search sends four probes over each, and `PROBES_MAX` limits the sum. */
+/**
+ * Maximum paths measured at once. The MTU search sends four probes over each in one round, and `PROBES_MAX` limits
+ * their total.
+ */
 export const MEASURED_MAX = 50;
 
 export interface MeasuredPath {
@@ -63,7 +66,10 @@ export async function measurePaths(
 
 const fullProbe = ({ address, mtu }: Path): Probe => ({ address, bytes: mtu });
 
-/** Sends full-size probes one at a time, over each path until one is answered. Skips a node once it seems narrow. */
+/**
+ * Sends full-size probes one at a time, over each path until one is answered. Once a path to a node has lost all its
+ * attempts, the other paths to that node are skipped.
+ */
 async function probeAlone(
   paths: readonly Path[],
   send: SendProbes,
@@ -155,7 +161,7 @@ function advance(search: Search, answered: readonly boolean[]): void {
   const isLastStep = size === search.high;
   if (first || second) {
     search.low = size;
-    // The upper bound had only been lost, so the search goes on above it.
+    // The upper bound was answered this time, so its earlier probes were lost, not too large. Search on above it.
     if (isLastStep) search.high = search.path.mtu;
   } else if (before && after) {
     search.high = isLastStep ? search.low : size;

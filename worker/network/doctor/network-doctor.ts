@@ -133,7 +133,8 @@ export class NetworkDoctor {
       this.#note([]);
       return;
     }
-    // Right after a repair all is well, even if another program keeps undoing it.
+    // If a fault is suspected, look without repairing: right after a repair everything looks healthy, even if another
+    // program keeps undoing it.
     const kind = this.#suspectsFault() ? "look" : "routine";
     const { findings } = await this.#queue.run(() => this.#examine(kind, signal));
     const causes = findings.map(({ cause }) => cause).join("; ");

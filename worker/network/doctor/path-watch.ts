@@ -36,7 +36,10 @@ interface Suspect {
   /** Consecutive rounds in which neither the small nor the large probe was answered. */
   readonly silences: number;
   readonly state: PathState;
-  /** The other node has been heard since then. Never reset, because nodes do not probe each other in every round. */
+  /**
+   * Whether packets of the other node have arrived during the fault. A round that confirms `state` never resets it,
+   * because nodes do not probe each other in every round.
+   */
   readonly isHeard: boolean;
 }
 

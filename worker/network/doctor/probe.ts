@@ -22,7 +22,7 @@ export interface Probe {
 }
 
 export interface ProbeModules extends Pick<BaseModules, "clock" | "random"> {
-  /** A UDP socket in the fabric; it stays open. */
+  /** A UDP socket in the network namespace with the node's overlays; it stays open. */
   readonly socket: Socket;
 }
 

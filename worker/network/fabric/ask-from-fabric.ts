@@ -6,8 +6,9 @@ import { isResponseTo } from "../names/core/message.ts";
 import { askByTcp, type AskResolver } from "../names/forwarder.ts";
 
 /**
- * Queries resolvers on the overlays. All UDP queries share one socket, because each new socket in the fabric takes a
- * helper process; tasks cannot forge answers, since they can send only with their own address.
+ * Queries resolvers on the overlays. All UDP queries share one socket, because each new socket in the fabric (the
+ * network namespace with the node's overlays) takes a helper process; tasks cannot forge answers, since they can send
+ * only with their own address.
  * @param udp that socket
  * @param sockets those of the fabric
  */

@@ -55,8 +55,9 @@ interface ShownLink {
 }
 
 /**
- * The Docker Engine's network driver for overlays: it connects containers with the fabric. It gives the engine no
- * gateway, so that the engine provides external access and host-mode ports itself, through `docker_gwbridge`.
+ * The Docker Engine's network driver for overlays: it connects containers with the fabric (the network namespace with
+ * the node's overlays). It gives the engine no gateway, so that the engine provides external access and host-mode ports
+ * itself, through `docker_gwbridge`.
  */
 export class Driver {
   readonly #modules: DriverModules;

@@ -19,7 +19,7 @@ export interface Endpoint {
   readonly ingress: IngressOption | null;
   /** File of the container's network namespace; empty unless it has joined. */
   readonly sandbox: string;
-  /** The fabric's links for it. */
+  /** The names of its veth links in the fabric, the network namespace with the node's overlays. */
   readonly links: readonly string[];
   /** The container has joined, but its connection is not fully set up yet. */
   readonly isPending?: boolean;

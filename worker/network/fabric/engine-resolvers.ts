@@ -20,7 +20,7 @@ export class EngineResolvers {
   /** By protocol and sandbox. */
   #ports = new BoundedMap<string, Promise<number>>(PORTS_MAX);
 
-  /** @param ask sends a query from the fabric */
+  /** @param ask sends a query from the network namespace with the node's overlays */
   constructor(ask: AskResolver, endpoints: Endpoints) {
     this.#ask = ask;
     this.#endpoints = endpoints;

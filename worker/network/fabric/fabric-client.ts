@@ -31,7 +31,7 @@ const EXIT_MAX_MS = 6_000;
 const NEVER = new AbortController().signal;
 
 export interface FabricClientOptions {
-  /** A private directory for a process that swarmd starts itself; created if missing. */
+  /** A private directory for the `skep-fabric` process, if swarmd starts it itself; created if missing. */
   readonly dir: string;
   /** Whether the Docker Engine has to find the process as its network driver. */
   readonly hasEngine: boolean;
@@ -42,7 +42,10 @@ export interface FabricClientOptions {
 type Input<K extends keyof FabricCalls> = Parameters<FabricCalls[K]>[0];
 type Output<K extends keyof FabricCalls> = Awaited<ReturnType<FabricCalls[K]>>;
 
-/** swarmd's access to the fabric's process, which it starts unless systemd does. */
+/**
+ * swarmd's client of `skep-fabric`, which it starts unless systemd does. That process serves the DNS and the engine's
+ * network driver for the fabric: the network namespace with the node's overlays.
+ */
 export class FabricClient {
   readonly #options: FabricClientOptions;
   readonly #clock: Clock;
@@ -70,7 +73,8 @@ export class FabricClient {
   /** Greets the process, which is first started or replaced if necessary. Throws `unavailable`. */
   async open(): Promise<Greeting> {
     const { userNamespace, hasEngine, dir } = this.#options;
-    // Before `swarm install` added the units, swarmd had a process of its own. Its fabric has the same VXLAN ids.
+    // Remove the process that swarmd may have started itself before `swarm install` added the systemd units, because
+    // its fabric uses the same VXLAN ids.
     if (this.#isSystemds) await this.#end(true, false);
     let greeting = await this.#greet();
     const isForeign = greeting.userNamespace !== userNamespace;

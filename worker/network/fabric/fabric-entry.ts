@@ -1,6 +1,7 @@
 /**
- * Entry point of the fabric's process: the node's DNS server and the Docker Engine's network driver (README.md). systemd
- * starts it with its socket; otherwise swarmd does, and it outlives swarmd.
+ * Entry point of `skep-fabric`: the node's DNS server and the Docker Engine's network driver (README.md). It serves the
+ * fabric, the network namespace with the node's overlays. systemd starts it with its socket; otherwise swarmd does, and
+ * it outlives swarmd.
  */
 import { existsSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
@@ -106,7 +107,10 @@ function exitWhenDone(): void {
     void fabric.driver.settled().then(() => requests.open === 0 && process.exit(0));
 }
 
-/** A missing directory means the node is gone. If the pause process is gone, the next process creates a new fabric. */
+/**
+ * A missing directory means the node is gone. If the pause process, which keeps the fabric's namespace alive, is gone,
+ * the next `skep-fabric` creates a new fabric.
+ */
 async function exitIfUnneeded(): Promise<void> {
   // A waiting swarmd may still be setting up its first overlay, and will stop this process itself.
   const isQuiet = (): boolean =>

@@ -23,7 +23,7 @@ export interface FabricProcessModules extends BaseModules {
 export interface FabricProcess extends FabricServices {
   /** Whether no overlay is in use, and no task is connected. */
   isIdle(): Promise<boolean>;
-  /** Whether the fabric would outlive this process. */
+  /** Whether the fabric (the network namespace with the node's overlays) would outlive this process. */
   isKept(): boolean;
   /** Writes what the next process needs. */
   save(): void;

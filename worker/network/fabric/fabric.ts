@@ -5,14 +5,17 @@ import { NamespaceSockets } from "../../namespace-sockets.ts";
 import type { Greeting } from "./protocol.ts";
 import { enterNetwork } from "./run-script.ts";
 
-/** swarmd's handle of the fabric. It holds a descriptor, so that its commands can never end up in another namespace. */
+/**
+ * swarmd's handle of the fabric, the network namespace with the node's overlays. It holds a descriptor, so that its
+ * commands can never end up in another namespace.
+ */
 export class Fabric {
   /** Refers to the fabric's namespace while this handle is open. */
   readonly file: string;
   /** Command prefix for running there. */
   readonly enter: readonly string[];
   readonly sockets: NamespaceSockets;
-  /** See {@link Greeting.keeper}. */
+  /** The idle process that keeps the namespace alive; 0 if it is mounted on a file. See {@link Greeting.keeper}. */
   readonly pausePid: number;
   readonly #descriptor: number;
   #probeSocket: Promise<Datagrams> | undefined;

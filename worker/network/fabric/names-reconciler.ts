@@ -7,7 +7,10 @@ import type { OverlayPatch } from "./protocol.ts";
 
 type MtuOf = (overlay: LocalOverlay) => number;
 
-/** Sends the overlays in use and their names to the fabric's process. */
+/**
+ * Sends the overlays in use and their names to `skep-fabric`, the process that serves their DNS and the engine's
+ * network driver.
+ */
 export class NamesReconciler implements Reconciler {
   readonly #client: Pick<FabricClient, "call">;
   readonly #mtuOf: MtuOf;
@@ -35,7 +38,10 @@ export class NamesReconciler implements Reconciler {
     return [];
   }
 
-  /** A call costs little, and a new process has to know the overlays soon. */
+  /**
+   * Always true, so that `reconcile` runs in every pass: it costs little, and a restarted process has to learn the
+   * overlays soon.
+   */
   isLost(): Promise<boolean> {
     return Promise.resolve(true);
   }

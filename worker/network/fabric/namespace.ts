@@ -12,9 +12,13 @@ import { enterNetwork, runScript, withInput } from "./run-script.ts";
 const NSFS = 0x6e736673;
 const NEVER = new AbortController().signal;
 
-/** The fabric's settings below /proc/sys/net. swarmd turns forwarding on, once its rules keep the overlays apart. */
+/**
+ * The settings below /proc/sys/net of the fabric, the network namespace with the node's overlays. swarmd turns
+ * forwarding on, once its rules keep the overlays apart.
+ */
 const SETTINGS = {
-  // A task can send only with its own address, which is how the DNS server knows it. The uplink has its own value.
+  // A task can send only with its own address, which is how the DNS server knows it. The uplink, which leads to the
+  // host, has its own value.
   "ipv4/conf/all/rp_filter": 0,
   "ipv4/conf/default/rp_filter": 1,
   "ipv4/conf/all/proxy_arp": 1,

@@ -47,7 +47,7 @@ export interface Greeting {
   readonly run: string;
   /** Version of its program. */
   readonly version: string;
-  /** File that refers to the fabric. */
+  /** File that refers to the fabric, the network namespace with the node's overlays. */
   readonly namespace: string;
   /** The idle process that keeps the fabric; 0 if it is mounted on a file. */
   readonly keeper: number;

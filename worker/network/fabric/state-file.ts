@@ -7,7 +7,7 @@ import { readJsonSync } from "../../../lib/stored-json.ts";
 /** Incremented when earlier versions can no longer read the files. */
 const FORMAT = 1;
 
-/** A JSON file from which the next fabric process resumes. An unusable file is treated as missing. */
+/** A JSON file from which the next `skep-fabric` process resumes. An unusable file is treated as missing. */
 export class StateFile<T> {
   readonly #path: string;
   readonly #log: Logger;

@@ -1,4 +1,7 @@
-/** The commands that connect a task's network namespace with the fabric, for containers and processes alike. */
+/**
+ * The commands that connect a task's network namespace with the fabric (the network namespace with the node's
+ * overlays), for containers and processes alike.
+ */
 import { ENGINE_RESOLVER } from "../../runtime/network-files.ts";
 import type { TaskInterface } from "../../runtime/runtime.ts";
 import { FABRIC_END, LINK_PREFIXES, macOf, TABLE } from "../kernel/names.ts";
@@ -58,7 +61,7 @@ export function ipv4Lines(
 export function ipv6Lines(device: string, { ipv6 }: TaskInterface): readonly string[] {
   if (!ipv6) return [];
   return [
-    // The managers make sure that no other task has it.
+    // Skip duplicate address detection: the managers make sure that no other task has the address.
     `address replace ${ipv6.address}/128 dev ${device} nodad`,
     `route replace ${ipv6.subnet} via ${ipv6.gateway} dev ${device} onlink`,
   ];
@@ -119,7 +122,8 @@ function portRanges(ports: readonly number[]): readonly string[] {
  */
 export function namesSide(joined: TaskInterface | undefined): string {
   const table = `table ip ${TABLE}`;
-  // From the task's view, the node's ingress address may belong to another machine.
+  // On the ingress network, use the fabric's address on its link to the host. The task has no route to the ingress
+  // subnet, so from its view the node's address there may belong to another machine.
   const server = joined?.ingress ? FABRIC_END.ip : joined?.gateway;
   const chain = (name: string, hook: string, rule: string): string =>
     `chain ${name} { type ${hook}; ${rule}; }`;

@@ -12,7 +12,7 @@ export interface TaskAddresses {
 
 /**
  * The interface of a task with these addresses.
- * @param fabric file that refers to the node's fabric
+ * @param fabric file that refers to the network namespace with the node's overlays
  */
 export function interfaceOn(
   { network, address: gateway, ipv6: gateway6, mtu }: OverlayPlace,
@@ -26,7 +26,7 @@ export function interfaceOn(
   const further = ipv4Subnets.find((one) => one.subnet === subnet && subnet !== subnetOf(gateway));
   return {
     networkId: id,
-    // Names of overlays have no dots.
+    // The suffixed name cannot be that of another overlay, because names of overlays have no dots.
     networkName: further ? `${name}.${subnets.indexOf(subnet) + 1}` : name,
     fabric,
     vni,

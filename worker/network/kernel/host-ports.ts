@@ -68,7 +68,7 @@ export class HostPorts {
 
   async #ownFiles(): Promise<ReadonlySet<string>> {
     const files = new Set<string>();
-    // Without a free descriptor, its own ports count as the host's.
+    // If swarmd has no free descriptor to list its files with, its own ports count as those of other programs.
     for (const fd of await readdir(`${this.#proc}/fd`).catch(() => []))
       files.add(await orEmpty(readlink(`${this.#proc}/fd/${fd}`)));
     return files;

@@ -21,7 +21,7 @@ export async function compareAll(
   return (await Promise.all(found)).flat();
 }
 
-/** The facts of the host's network namespace and of the fabric. */
+/** The facts of the host's network namespace and of the one with the node's overlays. */
 export async function readHosts(
   parts: FabricParts,
   { tools, dockerHost }: { readonly tools: Tools; readonly dockerHost: string },

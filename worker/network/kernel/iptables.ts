@@ -8,7 +8,7 @@ import type { Tools } from "./tools.ts";
 /** A rule as `iptables -S` prints it, without its chain. */
 type IptablesRule = string;
 
-/** Clients of published ports, and what tasks send to the outside through the fabric. */
+/** Clients of published ports, and what tasks send to the outside through the overlays' network namespace. */
 const FORWARDED: readonly IptablesRule[] = ["-i", "-o"].map(
   (way) => `${way} ${HOST_END.device} -j ACCEPT`,
 );
@@ -115,7 +115,10 @@ export class IptablesRules implements ComparingReconciler {
     return commands.map((command) => this.#differenceOf(command));
   }
 
-  /** Only while no overlay has this IP version: `ip monitor` does not see rules. */
+  /**
+   * The periodic comparison may be skipped only while no overlay has this IP version, because `ip monitor` does not
+   * report changes of rules.
+   */
   canRest(): boolean {
     return !this.#wasWanted;
   }

@@ -4,7 +4,10 @@ import type { Logger } from "../../../lib/log.ts";
 import { spawn } from "../../../lib/spawn.ts";
 import { TOOL_ENV } from "./tools.ts";
 
-/** A monitor that outlived swarmd would keep the fabric's namespace alive, so the kernel ends it with its parent. */
+/**
+ * A monitor that outlived swarmd would keep the fabric (the network namespace with the node's overlays) alive, so the
+ * kernel ends it with its parent.
+ */
 const MONITOR = ["setpriv", "--pdeathsig", "KILL", "ip", "monitor", "link", "address", "route"];
 /** Skep has routing rules, neighbours and forwarding entries only in the fabric. */
 const IN_FABRIC = ["rule", "neigh"];

@@ -89,9 +89,9 @@ export interface KernelPlaneModules extends PartsModules {
 }
 
 /**
- * Carries the tasks' traffic in the kernel, through the fabric (../README.md). A change updates only what it concerns;
- * changes by other programs are found and repaired at an interval. While no overlay is in use, the host's configuration
- * is left alone.
+ * Carries the tasks' traffic in the kernel, through the fabric: the network namespace with the node's overlays
+ * (../README.md). A change updates only what it concerns; changes by other programs are found and repaired at an
+ * interval. While no overlay is in use, the host's configuration is left alone.
  */
 export class KernelPlane implements DataPlane {
   readonly portTroubles = new PortTroubles();
@@ -113,7 +113,7 @@ export class KernelPlane implements DataPlane {
   #hasRepaired = false;
   /** Whether the kernel is known to have overlay state. */
   #hasLeftovers = false;
-  /** Whether a watch for the exit of the fabric's process is active. */
+  /** Whether a watch for the exit of `skep-fabric`, the process that serves the fabric, is active. */
   #isWatching = false;
   /** When the regular comparison of a part is due again, in monotonic milliseconds. */
   readonly #restsUntil = new Map<Reconciler, number>();
@@ -228,7 +228,7 @@ export class KernelPlane implements DataPlane {
     const peers = this.paths().flatMap((overlay) =>
       [...overlay.peers.values()].map(({ address }) => address),
     );
-    // If the process does not respond, no node counts as heard; probes of the node's own addresses report the fault.
+    // If `skep-fabric` does not respond, no node counts as heard; probes of the node's own addresses report the fault.
     const heard = await client.call("heard", peers).catch(() => ({}));
     this.#heard = new Map(
       Object.entries<number>(heard).map(([from, agoMs]) => [from, clock.monotonic() - agoMs]),
@@ -319,7 +319,7 @@ export class KernelPlane implements DataPlane {
     if (changed.size > 0) this.#wasApplied = false;
     this.#parts?.events.forget();
     if (this.#state !== "applied" || inUse.size === 0) {
-      // These two keep state of their own, which a comparison does not bring up to date.
+      // `names` and `conntrack` keep state of their own, which a comparison does not bring up to date.
       this.#parts?.names.forget();
       await this.#reconcile();
       return this.#parts?.conntrack.change(changed);
@@ -370,7 +370,10 @@ export class KernelPlane implements DataPlane {
     });
   }
 
-  /** Moves to the tunnel the nodes whose handshake has worked. They are stored first, so that no restart moves them back. */
+  /**
+   * Switches to the WireGuard tunnel for the nodes whose handshake has worked. They are stored first, so that no
+   * restart switches them back to plain VXLAN.
+   */
   async #switchPeers(): Promise<void> {
     const { wireguard, log } = this.#modules;
     const nodeIds = (await this.#parts?.tunnel.readyPeers(this.#copies.inUse)) ?? [];

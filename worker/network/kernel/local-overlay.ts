@@ -35,7 +35,7 @@ export interface Peer {
   readonly ipv6: string;
   readonly mac: string;
   readonly underlay: string;
-  /** Its public key; empty if one of the two nodes has none, or the overlay does not use the tunnel. */
+  /** Its WireGuard public key; empty if one of the two nodes has none, or the overlay does not use the tunnel. */
   readonly key: string;
   readonly transport: Transport;
 }

@@ -13,8 +13,9 @@ export interface LostTask {
 }
 
 /**
- * The node's serving tasks to which the fabric has no route. A task that has just ended is included until the managers
- * know. Standalone containers are excluded: their owner starts and stops them.
+ * The node's serving tasks to which the fabric (the network namespace with the node's overlays) has no route. A task
+ * that has just ended is included until the managers know. Standalone containers are excluded: their owner starts and
+ * stops them.
  */
 export async function lostTasks(
   fabric: Tools,

@@ -33,7 +33,10 @@ export class OverlayCopies {
     return { before: known?.local ?? null, after: copy?.local ?? null, isOfNodes: true };
   }
 
-  /** Replaces the nodes that have switched to the tunnel. The caller then has to compare all overlays with the kernel. */
+  /**
+   * Replaces the nodes that have switched to the WireGuard tunnel. The caller then has to compare all overlays with the
+   * kernel.
+   */
   useSwitched(switched: Switched): void {
     this.#switched = switched;
     for (const [networkId, { map }] of this.#inUse)

@@ -20,7 +20,7 @@ export interface ChangedOverlay {
   readonly isOfNodes: boolean;
 }
 
-/** Ids of the items of a part. */
+/** Ids of the items in the subset of an overlay that a change affects. */
 interface Selection {
   readonly nodes: ReadonlySet<string>;
   readonly tasks: ReadonlySet<string>;

@@ -42,7 +42,7 @@ export interface PartsModules extends BaseModules {
 export interface HostPartsOptions {
   readonly nodeId: string;
   readonly troubles: PortTroubles;
-  /** The present fabric. */
+  /** The current fabric: the network namespace with the node's overlays. */
   readonly fabric: () => Fabric | undefined;
 }
 
@@ -118,7 +118,8 @@ export class FabricParts {
     this.conntrack = new Conntrack({ fabric: enter, host: tools.enter }, families, clock, log);
     this.drain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock, enter) });
     const mtuOf = (overlay: LocalOverlay): number => this.devices.mtuOf(overlay);
-    // The uplink turns forwarding on, so it comes after the rules that keep the overlays apart.
+    // The uplink, which links the fabric to the host, turns forwarding on, so it comes after the rules that keep the
+    // overlays apart.
     const paths = [
       this.tunnel,
       this.devices,

@@ -141,7 +141,8 @@ function publishedIn(
   for (const { map, nodeId } of overlays) {
     if (!map.network.ingress) continue;
     for (const service of map.services.values()) {
-      // The socket for IPv6 would accept clients that have to be refused.
+      // The service answers only through this node's own tasks, and none serves. Do not bind its ports: the IPv6 socket
+      // would accept clients that have to be refused.
       if (leadsToOwnOnly(service) && !hasOwnTask(map, service.serviceId, nodeId)) continue;
       for (const config of service.ports) {
         const { protocol, publishMode, publishedPort: port } = config;

@@ -23,7 +23,10 @@ export interface Reconciler {
   canRest?(all: OverlaysInUse): boolean;
   /** A cheap check for damage that must not wait. It runs whenever the regular comparison is left out. */
   isLost?(all: OverlaysInUse): Promise<boolean>;
-  /** Removes its state on the host, including what an earlier run left. What is in the fabric is removed with it. */
+  /**
+   * Removes its state on the host, including what an earlier run left. State in the overlays' network namespace is
+   * removed with that namespace.
+   */
   clear?(): Promise<void>;
   /** Ends helper processes; kernel state stays. */
   close?(): void;

@@ -50,7 +50,7 @@ const FEATURE_TESTS = [
   },
 ] as const;
 
-/** Input for `nft` that loads the host's table, and then the fabric's in its place. */
+/** Input for `nft` that loads the host's table, and then that of the overlays' network namespace in its place. */
 function testScriptOf(rules: RuleParts, family: Family): string {
   const commands = [
     ...planTable(HOST_TABLE, new Map(), family),

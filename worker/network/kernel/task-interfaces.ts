@@ -8,7 +8,7 @@ import { hostOf, localOverlay, type LocalOverlay } from "./local-overlay.ts";
 
 export interface TaskNode {
   readonly nodeId: string;
-  /** File that refers to its fabric. */
+  /** File that refers to the network namespace with the node's overlays. */
   readonly fabric: string;
   readonly mtuOf: (overlay: LocalOverlay) => number;
 }

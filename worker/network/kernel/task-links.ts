@@ -27,7 +27,7 @@ interface ShownInside extends ShownLink {
 
 /** The desired state of a task's interface. */
 export interface TaskLink {
-  /** Its other end, in the fabric. */
+  /** Its other end, in the fabric (the network namespace with the node's overlays). */
   readonly port: ShownLink;
   readonly mtu: number;
   /** The network's IPv4 subnets. */

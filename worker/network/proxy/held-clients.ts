@@ -6,7 +6,7 @@ import type { Logger } from "../../../lib/log.ts";
 import { portName } from "../../../model/port-name.ts";
 import type { PublishedPort } from "./published-ports.ts";
 
-/** Clients that a node holds at once; more are refused. */
+/** Clients that a node holds (keeps waiting until their service has a serving task) at once; more are refused. */
 const HELD_MAX = 1_000;
 /** How long a client waits for a task, milliseconds. Then it is refused. */
 export const HOLD_MAX_MS = 60_000;

@@ -28,7 +28,7 @@ export interface PortModules extends Pick<BaseModules, "clock" | "log"> {
 export interface PortOptions extends PortPlace {
   readonly serviceId: string;
   readonly rotation: Rotation;
-  /** The header that tasks get first; TCP only. */
+  /** The PROXY protocol header that tasks get first; TCP only. */
   readonly header: ClientPolicyProxyProtocol;
   /** Whether connections from this address may start with a PROXY header added by a forwarding node. */
   readonly mayHaveHeader: (address: string) => boolean;

@@ -109,7 +109,7 @@ export class ProgramPorts {
     const known = this.#usesPort.get(serviceId);
     if (known) return true;
     const { protocol, targetPort } = port;
-    // Otherwise the listener on `PORT` may be a forwarder to the target port.
+    // A listener on `PORT` proves nothing while the target port is in use too: it may be a forwarder to that port.
     const isTargetFree = isHeld || !this.#isListened({ protocol, port: targetPort });
     const isSeen = this.#tasksHere().some((task) => {
       const given = givenPort(task, serviceId, port);
@@ -119,7 +119,7 @@ export class ProgramPorts {
       this.#usesPort.set(serviceId, true);
       return true;
     }
-    // The maps of other machines are trusted until a process has failed here.
+    // Otherwise trust tasks that serve on `PORT` on other machines, until a process of the service has failed here.
     const tasks = [...(this.#ingress?.tasks.values() ?? [])];
     const here = new Set(this.#tasksHere());
     const isServed = (task: OverlayTask): boolean =>

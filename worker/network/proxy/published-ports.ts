@@ -86,7 +86,8 @@ export function publishedPorts(
       const targets: Target[] = [];
       const isPublished = (own: PortConfig): boolean =>
         own.protocol === protocol && own.targetPort === targetPort && own.publishedPort === port;
-      // Its program listened on the published port itself. If this node now serves the port, the program has ended.
+      // Whether the task's program listened on the published port of this node itself. If this node's proxy gets a
+      // connection there, the program has ended.
       const hasEnded = (task: OverlayTask): boolean =>
         task.nodeId === nodeId && task.nodePorts.some(isPublished);
       const isProvisional = tasks.some(hasEnded);

@@ -134,14 +134,16 @@ export class ServedPorts {
     }
     this.#modules.programs.follow(ingress);
     const isOtherNode = ingress ? otherNodes(ingress, this.#nodeId) : () => false;
-    // Nodes with overlays forward in the kernel. Any of their tasks could send a header with their address.
+    // Accept a PROXY header only from nodes without overlays. The others forward in the kernel, and any of their tasks
+    // could send a forged header from their address.
     this.#mayHaveHeader = ingress
       ? otherNodes(ingress, this.#nodeId, (node) => !hasOverlays(node))
       : () => false;
     const opening: Promise<void>[] = [];
     for (const [key, [port, at]] of wanted) {
       const served = this.#ports.get(key) ?? this.#createPort(port, at);
-      // Its clients reach the program directly when they try again.
+      // Keep no clients waiting on a port that a task's program here serves itself: they reach the program directly
+      // when they try again.
       const holdsClients = port.holdsClients && !this.#modules.programs.isOwn(port);
       this.#lead(served, { ...port, holdsClients }, isOtherNode);
       served.server.retarget((taskId) => ingress?.tasks.has(taskId) ?? false);

@@ -25,7 +25,7 @@ const FORBIDDEN: readonly (readonly [path: string, value: string, allowed: strin
   ["user/max_user_namespaces", "0", "user.max_user_namespaces=10000"],
 ];
 
-/** Why an unprivileged user cannot have overlays, with the command for root to fix it; empty if they can. */
+/** Why an unprivileged user cannot create a user namespace, with the command for root to fix it. */
 export function userNamespaceRefusal(
   failure: string,
   setting: (path: string) => string = (path) => textOf(`/proc/sys/${path}`).trim(),

@@ -44,7 +44,7 @@ export function anonymousVolumesOf(found: ContainerInspectInfo): readonly Anonym
   });
 }
 
-/** A volume whose files were handed on has no data directory. */
+/** False also if the directory is missing, as it is once its files were moved into a named volume. */
 export async function hasFilesAt(path: string): Promise<boolean> {
   return existsSync(path) && !(await isKnownEmpty(path));
 }
@@ -52,7 +52,7 @@ export async function hasFilesAt(path: string): Promise<boolean> {
 /** Whether removing the container with its anonymous volumes would delete data. */
 export async function hasAnonymousFiles(found: ContainerInspectInfo): Promise<boolean> {
   if (found.State.Status === "created") return false;
-  // The container's task is unknown, and `skep.data` may have named any of its mounts.
+  // The container's task is unknown, so assume that its service declared all its mounts as data (label `skep.data`).
   const declared = (found.HostConfig.Mounts ?? []).map(({ Target }) => Target);
   for (const { target, path } of anonymousVolumesOf(found))
     if (isDataTarget(target, declared) && (await hasFilesAt(path))) return true;

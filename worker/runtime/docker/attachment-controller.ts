@@ -39,7 +39,7 @@ export interface AttachmentModules extends DockerTaskAccessModules {
  * Represents a standalone container that is on, or about to join, a cluster network. The task holds the container's
  * address and lasts as long as the container is on the network. The container is identified by that address. Several
  * containers can have it, but the engine lets only one run: that is how a container with a fixed address is replaced.
- * On a native network, where the engine assigns the address, the container is identified by its name.
+ * On a native (non-overlay) network, where the engine assigns the address, the container is identified by its name.
  */
 export class AttachmentController implements TaskController {
   readonly #task: Task;

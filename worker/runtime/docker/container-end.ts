@@ -62,7 +62,8 @@ export class ContainerEnd {
     const isDown = trouble?.reason === "engine-down";
     if (pid !== undefined && startTime !== undefined) {
       if (isAlive(pid, startTime)) return undefined;
-      // Otherwise it exited by itself, and the engine may still report how.
+      // Only an engine that is down without live restore has taken the process with it. Otherwise the process exited by
+      // itself, and the engine may still report how.
       if (isDown && !hasLiveRestore) return stoppedByEngine();
     } else if (pid !== undefined && !isDown) return undefined;
     if (awayMs < ENGINE_WAIT_MS) return undefined;

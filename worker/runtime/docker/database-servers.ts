@@ -21,12 +21,15 @@ import { engineCallIfFound } from "./engine-client.ts";
 /** A container that runs the server of a known database. */
 export interface DatabaseServer {
   readonly task: Task;
-  /** They are all on one mount, which may have two names. */
+  /** The server's data files, once for each name of the one mount that has them; it may have two. */
   readonly files: readonly [ServerFiles, ...ServerFiles[]];
   readonly view: Pick<ContainerView, "look">;
 }
 
-/** The managers have decided about servers with equal names, by labels that may be newer than those of the tasks. */
+/**
+ * Whether this node has to compare the two servers' directories. Not if their mounts have the same name: the managers
+ * have decided about those, by labels that may be newer than those of the tasks.
+ */
 function mayBeRivals(a: DatabaseServer, b: DatabaseServer): boolean {
   const haveOneName = a.files.some(({ key }) => b.files.some((other) => other.key === key));
   return !haveOneName && !mayShareFiles(a.task.serviceAnnotations, b.task.serviceAnnotations);

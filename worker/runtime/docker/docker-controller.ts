@@ -65,7 +65,8 @@ export class DockerController implements TaskController {
 
   prepare(signal: AbortSignal): Promise<void> {
     return this.#guarded(async (inner) => {
-      // They are created when it is their turn, because they refer to the main container.
+      // Only pull the images of init steps and sidecars. Their containers are created when it is their turn, because
+      // they refer to the main container.
       for (const { container, isEssential } of this.#extras)
         if (isEssential) await container.setup.pull(inner);
       await this.#main.setup.prepare(inner);
@@ -80,7 +81,8 @@ export class DockerController implements TaskController {
         if (inner.aborted || isRetryable(error)) throw error;
         if (!saysNeverRan(error)) await this.#main.keepOutput(inner);
         if (this.#extras.length + containerSpec(this.#task).postStart.length === 0) throw error;
-        // Not "never ran": another container may have written to the volumes.
+        // The new error omits the detail that the program never ran, because another container may have written to the
+        // volumes.
         this.#failure = interrupted(interruptionOf(error), messageOf(error));
       }
       await this.#stop(inner);
@@ -205,7 +207,11 @@ export class DockerController implements TaskController {
     return names;
   }
 
-  /** Comes before the task's end is reported, which a move waits for. A failure is left to the successor, which tries again and reports it. */
+  /**
+   * Moves the files of the stopped containers' anonymous volumes into the named volumes that the replica's next task
+   * mounts. Runs before the task's end is reported, because a move of the replica's data waits for that report. A
+   * failure is left to the next task, which tries again and reports it.
+   */
   async #handOn(signal: AbortSignal): Promise<void> {
     for (const { setup } of this.#containers)
       await setup.imageVolumes.handOn(signal).catch(onCode(undefined, "failed-precondition"));
@@ -241,7 +247,8 @@ export class DockerController implements TaskController {
     const found = await this.#main.launch(signal, async () => {
       for (const step of this.#steps) await step.complete(report, signal);
     });
-    // Before the main container's health check, which may need them. The others are started by their supervision.
+    // Essential sidecars start before the main container's health check, which may need them. `supervise` starts the
+    // others.
     for (const sidecar of this.#sidecars)
       if (sidecar.isEssential) await sidecar.start(report, signal);
     if (hasHealthCheck(found)) {
@@ -280,7 +287,10 @@ export class DockerController implements TaskController {
     }
   }
 
-  /** The first report also corrects the status of an adopted task, which may lack these volumes. */
+  /**
+   * Reports which image volumes (the named volumes in place of anonymous ones) have files. The first report also
+   * corrects the status of an adopted task, which may lack these volumes.
+   */
   async #watchVolumes(report: Report, signal: AbortSignal): Promise<void> {
     let reported: string | undefined;
     for (;;) {

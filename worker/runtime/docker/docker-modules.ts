@@ -41,7 +41,7 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly interfaces: () => NodeInterfaces;
   /** The socket that tasks get in place of the engine's; null = the engine's own. */
   readonly apiSocket: ApiSocket | null;
-  /** The image volumes on which a container is being started. */
+  /** The image volumes (named volumes in place of anonymous ones) on which a container is being started. */
   readonly startingVolumes: Set<string>;
   readonly databaseServers: DatabaseServers;
   readonly creations: Limit;

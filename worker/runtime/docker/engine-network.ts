@@ -5,7 +5,10 @@ import { overlap, parseSubnet } from "../../../lib/subnet.ts";
 import { DRIVER } from "../../network/fabric/protocol.ts";
 import type { TaskInterface } from "../runtime.ts";
 
-/** The part of an interface's IPv6 setup that the engine does. The driver handles ingress and additional subnets. */
+/**
+ * The part of an interface's IPv6 setup that the engine does. Skep's network driver handles ingress and additional
+ * subnets.
+ */
 export function enginesIpv6({
   ipv6,
   ingress,
@@ -14,7 +17,10 @@ export function enginesIpv6({
   return ingress || furtherGateway !== undefined ? undefined : ipv6;
 }
 
-/** The engine's network for an overlay. Its driver connects containers with the node's fabric. */
+/**
+ * The engine's network for an overlay. Its driver connects containers with the network namespace that has the node's
+ * overlays.
+ */
 export function engineNetwork(joined: TaskInterface): NetworkCreateOptions {
   const { networkId, networkName, subnet, isInternal } = joined;
   const gateway = joined.furtherGateway ?? joined.gateway;

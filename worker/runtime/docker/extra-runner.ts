@@ -49,7 +49,10 @@ export class ExtraRunner {
   /** Whether its task needs it to start and to be ready. */
   readonly isEssential: boolean;
   readonly #isStep: boolean;
-  /** The command of `swarm run` is under way when its sidecars start, and must not be cut off. */
+  /**
+   * Whether the task is one of `swarm run`. Its command is already running when its sidecars start, and must not be cut
+   * off if one of them fails.
+   */
   readonly #isOneOff: boolean;
   readonly #main: ContainerView;
   readonly #clock: Clock;
@@ -133,7 +136,7 @@ export class ExtraRunner {
 
   async stop(signal: AbortSignal, graceNs?: number): Promise<void> {
     await this.container.stop(signal, graceNs);
-    // A container that has failed counts as the cause of its task's end.
+    // An essential container that has failed keeps that state, because it counts as the cause of its task's end.
     if (this.status && (this.status.state <= TaskState.RUNNING || !this.isEssential))
       await this.#set({ state: TaskState.SHUTDOWN }, undefined, signal);
   }
@@ -189,7 +192,8 @@ export class ExtraRunner {
       this.trouble = reason && `sidecar ${this.name}: ${reason}`;
       return report();
     };
-    // An earlier wait may have been cut short between a signal that the sidecar survived and its report.
+    // Clear the trouble of a sidecar that runs. It may have survived a stop signal, with the earlier wait cut short
+    // before it could report that.
     if ((await this.container.view.look(signal))?.State.Status === "running") await withdraw("");
     try {
       throw exitError(
@@ -203,7 +207,8 @@ export class ExtraRunner {
   }
 
   async #fail(error: unknown, report: Report, signal: AbortSignal): Promise<void> {
-    // Nothing else would show why such a sidecar does not start, as when its registry is down.
+    // A non-essential sidecar that is not running records even a retryable error as a failure. Nothing else would show
+    // why it does not start, as when its registry is down.
     const isUnwatched = !this.isEssential && this.status?.state !== TaskState.RUNNING;
     const isPassing = isRetryable(error) && !isUnwatched;
     if (signal.aborted || isPassing || error instanceof InvariantError) throw error;

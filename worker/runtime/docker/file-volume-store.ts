@@ -11,8 +11,9 @@ import { engineCall } from "./engine-client.ts";
 export const resolved = (path: string): string => tryOr(() => realpathSync(path), "");
 
 /**
- * The engine's volumes, and those of mounted files. These are directories of swarmd, because a file has to become a volume while a
- * container writes to it, and can be renamed only within its file system.
+ * The engine's volumes, and the volumes that each keep one writable secret that a task has changed. The latter are
+ * directories of swarmd, because a file has to become a volume while a container writes to it, and can be renamed only
+ * within its file system.
  */
 export class FileVolumeStore implements VolumeStore {
   readonly runtime = "docker";

@@ -62,7 +62,11 @@ function byName(a: Mounted, b: Mounted): number {
   return a.name < b.name ? -1 : 1;
 }
 
-/** The anonymous volumes of one container: those of its image, and its mounts without a source. They get names, and outlast the task. */
+/**
+ * The anonymous volumes of one container: those of its image, and its mounts without a source. They are replaced by
+ * named volumes ("image volumes"), which outlast the task. If the container runs on real anonymous volumes instead,
+ * those are "adopted": each is noted as the "source" of a named volume, which gets its files after the stop.
+ */
 export class ImageVolumes {
   readonly #task: Task;
   readonly #view: Pick<ContainerView, "find">;
@@ -75,7 +79,9 @@ export class ImageVolumes {
   #mayAdopt: boolean;
   /** Undefined until the container was seen. */
   #mounted: readonly Mounted[] | undefined;
-  /** The anonymous volumes of a container of an earlier release whose files no named volume gets. */
+  /**
+   * The anonymous volumes of a container that an earlier version of Skep created, if no named volume gets their files.
+   */
   #unadopted: readonly AnonymousVolume[] = [];
   /** The volumes that were seen with files. */
   readonly #used: Set<string>;
@@ -210,9 +216,11 @@ export class ImageVolumes {
   }
 
   /**
-   * Removes the volumes of the deleted container that it has never filled, since many images declare one in vain. One that was
-   * emptied stays: its record may still show files, and the managers would take its removal for a loss. So does one inside
-   * another mount: a later task would take it for a new volume, and be refused for the files that it has always covered.
+   * Removes the volumes of the deleted container that it has never filled, since many images declare one that they do
+   * not use. Two kinds of empty volume stay:
+   * - One that had files: the managers' record may still show them, so they would take its removal for data loss.
+   * - One inside another mount: a later task would take it for a new volume, and be refused for hiding files of the
+   *   outer mount, although it has always hidden them.
    */
   async removeUnused(signal: AbortSignal): Promise<void> {
     const { docker, log } = this.#modules;
@@ -252,7 +260,10 @@ export class ImageVolumes {
     return (found.Volumes ?? []).map(({ Name }) => Name);
   }
 
-  /** This container's share of the image volumes `names`. The managers decide about a volume that the node lacks. */
+  /**
+   * Those of the image volumes `names` that belong to this container. One that the node lacks is left out; the managers
+   * decide about it.
+   */
   async #writtenVolumes(names: readonly string[], signal: AbortSignal): Promise<WrittenMount[]> {
     const volumes: WrittenMount[] = [];
     for (const name of names) {
@@ -266,7 +277,7 @@ export class ImageVolumes {
     return volumes;
   }
 
-  /** This container's share of `Task.writtenMountTargets`. */
+  /** This container's mounts that the replica has written to (`Task.writtenMountTargets`). */
   async #writtenMounts(
     own: readonly MountSettings[],
     signal: AbortSignal,
@@ -298,7 +309,8 @@ export class ImageVolumes {
     signal: AbortSignal,
   ): Promise<void> {
     const names = await this.#neededNames(signal);
-    // Only a one-off task is checked with anonymous volumes. The names are then those of its service's replica.
+    // A task that keeps anonymous volumes is checked only if it is a one-off task. `names` are then the volumes of its
+    // service's replica.
     const isRun = this.#keeping === "anonymous";
     const isKnown = (target: string): boolean =>
       names.some(
@@ -338,7 +350,10 @@ export class ImageVolumes {
     return { name: this.#nameAt(target), target, path, source: "" };
   }
 
-  /** With its labels, the engine creates the volume again if it has just been removed as unused. */
+  /**
+   * The mount with its named volume. It has the volume's labels, so that the engine creates the volume again with them
+   * if it has just been removed as unused.
+   */
   #named(mount: MountSettings): MountSettings {
     const VolumeOptions = {
       NoCopy: mount.VolumeOptions?.NoCopy ?? false,
@@ -349,8 +364,9 @@ export class ImageVolumes {
   }
 
   /**
-   * Notes that the empty volume at `path` is to get the files of the replica's last container, if that had ended before this node
-   * was upgraded. Only a task that had to run here does so: the files of any other may be outdated.
+   * Notes that the empty volume at `path` is to get the files of the replica's last container, if that had ended before
+   * this node was upgraded. Only a task that is bound to this node (global, or by its replica's volumes) does so: the
+   * files of any other may be outdated.
    */
   async #inherit(target: string, path: string, signal: AbortSignal): Promise<void> {
     const { id, serviceId, slot, nodeId, volumeNodeId, serviceAnnotations } = this.#task;
@@ -455,7 +471,8 @@ export class ImageVolumes {
     // The engine leaves an existing volume as it is.
     await engineCall(() => docker.createVolume({ Name, Labels }), signal);
     const found = await engineCall(() => docker.getVolume(Name).inspect(), signal);
-    // Anyone who deploys can choose the name, so the mount counts as a member's, never as an admin's.
+    // Anyone who deploys can choose the volume's name, so check the mount as if a team member had added it: the volume
+    // must be the team's, or shared. An admin's mount would not be checked.
     const guards = [{ key: mountKey(task.spec, mount), isByMember: true }];
     const volumeAccess = make("VolumeAccess", { ...task.volumeAccess, guards });
     checkVolume({ ...task, volumeAccess }, mount, Name, {
@@ -500,7 +517,10 @@ export class ImageVolumes {
     throw unavailable(`waits until container ${name} has stopped, which uses volume ${volume}`);
   }
 
-  /** Takes over the volume's source, or with `only` just that source. */
+  /**
+   * Moves the files of the volume's source, an anonymous volume, into it. With `only`, does so only if that is the
+   * source.
+   */
   async #takeOver(name: string, signal: AbortSignal, only?: string): Promise<void> {
     const { docker, clock } = this.#modules;
     const path = await this.#pathOf(name, signal);

@@ -36,8 +36,8 @@ function settingsOf(network: Network, config: NetworkInspectInfo | undefined): S
 }
 
 /**
- * The engine's network for a native network. `config` is the engine's network with the name in `--config-from`. Throws
- * `failed-precondition` if that is missing.
+ * The engine's network for a native network: a swarm-scoped one that is not an overlay. `config` is the engine's
+ * network with the name in `--config-from`. Throws `failed-precondition` if that is missing.
  */
 export function nativeNetwork(
   network: Network,

@@ -28,7 +28,10 @@ interface Advice {
 }
 
 interface ContainerMounts {
-  /** The paths of all mounts. The managers have checked one of the spec that takes the place of an image's volume. */
+  /**
+   * The paths of all mounts. If a mount of the spec takes the place of an image's volume, the managers have checked
+   * that.
+   */
   readonly targets: readonly string[];
   /** The volumes that are mounted by name. */
   readonly sources: readonly string[];

@@ -26,8 +26,9 @@ const CHANGE_TIMEOUT_MS = 20_000;
 const CHANGES_MAX = 1_000;
 
 /**
- * The engine's networks for the cluster's overlays and native networks, with the same names; an overlay with several
- * subnets has one for each. They are created for the first task that needs them and removed after the last.
+ * The engine's networks for the cluster's overlays and native (non-overlay) networks, with the same names; an overlay
+ * with several subnets has one for each. They are created for the first task that needs them and removed after the
+ * last.
  */
 export class OverlayNetworks {
   readonly #modules: EngineModules;

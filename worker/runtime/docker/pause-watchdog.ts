@@ -11,7 +11,10 @@ const PATIENCE_MS = 5_000;
 const SETTLE_MS = 500;
 const REQUEST_MS_MAX = 60_000;
 
-/** The end of its input means that swarmd has exited. Unless all goes well, it leaves the note to the next swarmd. */
+/**
+ * The watchdog's script. The end of its input means that swarmd has exited. It deletes `note`, the file that lists the
+ * paused containers, only if it has resumed them all; otherwise the next swarmd does.
+ */
 const PROGRAM = `
 const fs = require("node:fs");
 const http = require("node:http");

@@ -99,7 +99,8 @@ export class Pauses {
     const held: Held = {
       path: join(this.#dir, `${work.id}.json`),
       note: { taskIds, containerIds: idsOf(running) },
-      // The state of the main container says it all. A paused sidecar would count as one that has failed.
+      // Only the main container's pause is reported, and not even that if the task is to keep its traffic. A paused
+      // sidecar would count as one that has failed.
       hiddenIds: idsOf(
         running.filter(({ Labels }) => work.keepsTraffic || Labels[CONTAINER_LABEL]),
       ),

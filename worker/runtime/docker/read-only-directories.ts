@@ -90,7 +90,10 @@ function build(
   }
 }
 
-/** `options` with the directories, and the files and directories of the task that are mounts. */
+/**
+ * Returns `options` with the directories as binds, and the node's paths that remain mounted: the task's other files,
+ * and the directories.
+ */
 export async function withDirectories(
   options: ContainerCreateOptions,
   request: DirectoryRequest,

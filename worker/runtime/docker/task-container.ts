@@ -44,9 +44,12 @@ export class TaskContainer {
   #ended = false;
   #isPaused: boolean;
   #isRemoved = false;
-  /** Those of a container with writable files, when it was last looked at. */
+  /** The mounts of a container with writable secrets, when it was last inspected. */
   #mounts: FileUser["Mounts"] | undefined;
-  /** Whether its files were settled after its end. Any later change to them is another task's. */
+  /**
+   * Whether its changed writable secrets were saved in their volumes after its end. Any later change to them is another
+   * task's.
+   */
   #isSettled: boolean;
 
   constructor(task: Task, context: ContainerContext, modules: DockerModules) {
@@ -207,14 +210,20 @@ export class TaskContainer {
     return containerSpec(this.#task).writableSecrets.length > 0;
   }
 
-  /** See `WritableFiles.settle`. */
+  /**
+   * Saves the container's changed writable secrets in volumes, and says what has become of each
+   * (`WritableFiles.settle`).
+   */
   async writtenFiles(signal: AbortSignal): Promise<WrittenFiles> {
     const found = this.hasWritableFiles && (await this.view.look(signal));
     if (found) this.#mounts = found.Mounts;
     return this.#settleFiles(found ? found.State.Running : false, signal);
   }
 
-  /** The same for a container that has ended. It does without the engine if it can, which may have gone with the container. */
+  /**
+   * `writtenFiles` for a container that has ended. It avoids asking the engine, which may have stopped with the
+   * container.
+   */
   lastWrittenFiles(signal: AbortSignal): Promise<WrittenFiles> {
     return this.#mounts ? this.#settleFiles(false, signal) : this.writtenFiles(signal);
   }

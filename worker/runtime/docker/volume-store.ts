@@ -23,7 +23,10 @@ function anonymousMounts({
   );
 }
 
-/** By the name of an image volume: the data directory whose files it is yet to get. */
+/**
+ * For each image volume (a named volume in place of an anonymous one), by name: the data directory of the anonymous
+ * volume whose files it is yet to get.
+ */
 async function sourcesAmong(
   volumes: readonly Docker.VolumeInspectInfo[],
 ): Promise<ReadonlyMap<string, string>> {
@@ -56,7 +59,7 @@ export class EngineVolumeStore implements VolumeStore {
     const mounted = new Set(live.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
     const stopped = containers.filter((one) => hasEnded(one) && !(TASK_ID_LABEL in one.Labels));
     const held = new Set(stopped.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
-    // An anonymous volume that is handed on counts as a part of the named one.
+    // An anonymous volume whose files are, or will be, moved into a named one counts as a part of that one.
     const isHandedOn = ({ Name, Mountpoint }: Docker.VolumeInspectInfo): boolean =>
       anonymous.has(Name) &&
       ([...sources.values()].includes(Mountpoint) ||

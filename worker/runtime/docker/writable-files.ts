@@ -36,10 +36,16 @@ import { resolved, type FileVolumeStore } from "./file-volume-store.ts";
 /** No secret is as large, so a larger copy has been changed. */
 const COMPARED_BYTES_MAX = 1 << 20;
 
-/** Follows the name of a copy, or of a volume's data directory, in that of the file with the access that was last asked for. */
+/**
+ * Suffix of the "note" beside a copy or a volume's data directory: a file with the owner and mode that were last asked
+ * for.
+ */
 const NOTE_SUFFIX = ".json";
 
-/** Follows a copy's name in those of the changed files that have lost to another version. */
+/**
+ * Follows a copy's name in the name of a changed file that was set aside, because another version of it is in the
+ * volume.
+ */
 const ASIDE_INFIX = ".left-";
 
 const digestOf = (data: string | Uint8Array): string =>
@@ -128,7 +134,7 @@ export class WritableFiles {
     }, signal);
   }
 
-  /** Makes volumes of the copies that the container's files are, if they were changed. Says what has become of each file. */
+  /** Moves each changed copy that the container mounts into its volume. Says what has become of each file. */
   settle(task: Task, container: FileUser, signal: AbortSignal): Promise<WrittenFiles> {
     return this.#turns.run(async () => {
       const [imageVolumes, changedFiles, setAsideFiles]: [string[], string[], string[]] = [
@@ -148,7 +154,8 @@ export class WritableFiles {
             this.#copy(source, asideName(source, source));
           if (isUnkept()) await this.#keep(task, file, source, isRunning, signal);
         } catch (error) {
-          // A full disk must not end the task. The file stays among `changedFiles`, which is a finding.
+          // A full disk must not end the task. The file stays among `changedFiles`, which the swarm's health checks
+          // report.
           if (!isErrnoException(error) && !isSwarmError(error, "denied", "failed-precondition"))
             throw error;
         }
@@ -176,7 +183,8 @@ export class WritableFiles {
     this.#running.delete(keyOf(task));
     if (!fs.existsSync(this.#dir)) return;
     await this.#turns.run(async () => {
-      // A container that is created or removed meanwhile is listed, is held, or needs its copies no more.
+      // Read `#held` before the engine's list. A container that is created or removed meanwhile is then in one of the
+      // two, or no longer needs its copies.
       const held = [...this.#held.values()].flat();
       const all = await engineCall(() => docker.listContainers({ all: true }), signal);
       const listed = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
@@ -233,7 +241,8 @@ export class WritableFiles {
   ): Promise<StoredVolume | undefined> {
     const [found] = await this.#volumes.list(file.volume, signal);
     if (!found) return undefined;
-    // Anyone who deploys can choose the name, so the mount counts as a member's, never as an admin's.
+    // Anyone who deploys can choose the volume's name, so check the mount as if a team member had added it: the volume
+    // must be the team's, or shared. An admin's mount would not be checked.
     const mount = mountOf(file);
     const guards = [{ key: mountKey(task.spec, mount), isByMember: true }];
     const volumeAccess = make("VolumeAccess", { ...task.volumeAccess, guards });

@@ -13,13 +13,17 @@ function mayRedirect({ spec }: Task): boolean {
   );
 }
 
-/** Finds a TCP port that is published, or that a site leads to, at which a task listens only on loopback. A probe reaches it there, but no client does. */
+/**
+ * Finds a TCP port that is published, or that the swarm's reverse proxy forwards to, at which a task listens only on
+ * loopback. A probe reaches it there, but no client does.
+ */
 export class LoopbackCheck {
   /** The ports that were not yet seen to be reachable. Reading socket tables is too expensive to go on after that. */
   #ports: readonly number[];
 
   constructor(task: Task) {
-    // An upgrade of swarmd must not withdraw all replicas of a service that works at its other ports.
+    // A task that is ready already is exempt: an upgrade of swarmd must not take all replicas of a service that works
+    // at its other ports out of the load balancers.
     const isExempt = isAvailable(task) || mayRedirect(task);
     const published = (task.endpoint?.ports ?? [])
       .filter(({ protocol }) => protocol === PortProtocol.TCP)

@@ -12,7 +12,10 @@ import { findOwnListener, type OwnListener } from "./own-listener.ts";
 import { closeSpares, openSpares, socketOf, type SpareSocket } from "./spare-sockets.ts";
 import type { ProbePlan, ProbeResult } from "./probe-state.ts";
 
-/** Spare sockets of one task, and of all. They also take at most a quarter of swarmd's file descriptors. */
+/**
+ * Maximum spare sockets of one task, and of all tasks: unconnected sockets that a helper process has created in a
+ * task's network namespace, one for each later probe. They also take at most a quarter of swarmd's file descriptors.
+ */
 const TASK_SPARES_MAX = 128;
 const SPARES_MAX = 8_192;
 const HELPER_MAX_MS = 10_000;

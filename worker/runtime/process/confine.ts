@@ -1,4 +1,8 @@
-/** The node's checks of a confined process (model/confinement.ts). Managers do not know its accounts and files. */
+/**
+ * The node's checks of a "confined" process: one that an operator (a role below admin) has specified, and that may run
+ * only under an account that an admin has granted (model/confinement.ts). Managers do not know the node's accounts and
+ * files.
+ */
 import { existsSync, lstatSync, realpathSync } from "node:fs";
 import { posix } from "node:path";
 import { tryOr } from "../../../lib/errno.ts";
@@ -63,8 +67,8 @@ function isSettled(path: string): boolean {
 }
 
 /**
- * Checks the mounts, with expanded targets, against the node's links and owners. None may cover `stateDir`, which has the
- * sources of the others. Bind mounts are an admin's.
+ * Checks the mounts, with expanded targets, against the node's links and owners. None may cover `stateDir`, which has
+ * the sources of the others. Bind mounts are exempt, since only an admin can add them.
  * @throws SwarmError `denied`
  */
 export function checkMounts(mounts: readonly Mount[], stateDir: string): void {

@@ -28,8 +28,9 @@ interface Watched {
 }
 
 /**
- * Mounts the covers of running tasks again. When the node replaces or deletes a file, as systemd-resolved and
- * NetworkManager do with resolv.conf, the kernel removes the mounts on it in all namespaces.
+ * Mounts the "covers" of running tasks again: a task's own files, such as its resolv.conf, that are bind-mounted over
+ * the node's. When the node replaces or deletes a file, as systemd-resolved and NetworkManager do with resolv.conf, the
+ * kernel removes the mounts on it in all namespaces.
  */
 export class CoverWatch {
   readonly #modules: CoverModules;

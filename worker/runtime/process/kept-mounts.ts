@@ -51,7 +51,10 @@ function named(mount: Mount, task: Task, scope: TemplateScope): Mount | undefine
   return { ...mount, source: imageVolumeAt(replica, "", target), volume };
 }
 
-/** `task` with these mounts. Anyone who deploys can choose the names of `kept`, so those count as a member's, never as an admin's. */
+/**
+ * `task` with these mounts. Anyone who deploys can choose the volume names of `kept`, so those mounts are checked as if
+ * a team member had added them. An admin's mounts would not be checked.
+ */
 function withMounts(task: Task, mounts: readonly Mount[], kept: readonly Mount[]): Task {
   const process = { ...processSpec(task), mounts };
   const spec = make("TaskSpec", { ...task.spec, runtime: "process", process });
@@ -110,7 +113,8 @@ export class KeptMounts {
 
   /**
    * Call it just before the task's start, since its predecessor may stop until then. It may change {@link task}.
-   * @throws SwarmError `unavailable` while another task uses one of the volumes, unless they are `named-if-free`
+   * @throws SwarmError `unavailable` while another task uses one of the volumes, unless the task may then start on an
+   *   anonymous volume instead (`named-if-free`)
    */
   async acquire(signal: AbortSignal): Promise<void> {
     const { pauses, volumes: store, clock } = this.#modules;
@@ -145,7 +149,10 @@ export class KeptMounts {
     return new Volumes(this.#modules.anonymousDir(this.#own.id)).pathOf(String(index));
   }
 
-  /** Whether the task uses the named volume. One that an earlier release has started gets it by a rename, which its mount follows. */
+  /**
+   * Whether the task uses the named volume. If an earlier version of Skep started the task on an anonymous volume, that
+   * is renamed to the named one, and the task's mount follows the rename.
+   */
   #settle(task: Task, { source, volume }: Mount, index: number): boolean {
     const { table, volumes, anonymousDir, log } = this.#modules;
     const anonymous = join(anonymousDir(task.id), String(index));

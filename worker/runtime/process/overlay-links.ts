@@ -1,4 +1,6 @@
-/** The links between the network namespace of a process and the node's fabric. */
+/**
+ * The links between the network namespace of a process and the fabric: the network namespace with the node's overlays.
+ */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { unavailable } from "../../../lib/errors.ts";

@@ -57,7 +57,7 @@ export interface ProcessModules extends KeptMountsModules {
   readonly logs: TaskLogs;
   readonly isolation: Isolation;
   readonly starts: Limit;
-  /** Value of the mark that identifies this worker's processes. */
+  /** Value of the environment variable (a "mark") that identifies this worker's processes. */
   readonly worker: string;
   readonly dialer: NetworkDialer;
   readonly ports: TaskPorts;
@@ -175,7 +175,10 @@ export class ProcessController implements TaskController {
     }
   }
 
-  /** Reports which kept volumes have files, until `signal` aborts. The first report corrects the status of an adopted task. */
+  /**
+   * Reports which of the named volumes in place of anonymous ones have files, until `signal` aborts. The first report
+   * corrects the status of an adopted task.
+   */
   async #reportVolumes(onFacts: OnFacts | undefined, signal: AbortSignal): Promise<void> {
     const { names } = this.#kept;
     if (names.length === 0) return;

@@ -40,7 +40,8 @@ export function withTerminal(line: CommandLine, { rows, columns }: TerminalSize)
 /** The task with the user, directory and variables of the request, as if the command were its own program. */
 export function taskFor(request: ExecRequest, task: Task): Task {
   const { user, dir, env, terminal } = request;
-  // Only admins may name a user.
+  // A command with its own `user` does not inherit the task's confinement (the limits of a process that a non-admin has
+  // specified), because only admins may name a user.
   const confinement = request.confinement ?? (user === "" ? task.confinement : null);
   const spec = processSpec(task);
   const process = {

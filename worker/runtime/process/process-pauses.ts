@@ -49,7 +49,7 @@ interface Held {
 
 export interface ProcessPausesModules extends Pick<BaseModules, "clock" | "log"> {
   readonly table: Pick<ProcessTable, "pid" | "running">;
-  /** Value of the mark that identifies this worker's processes. */
+  /** Value of the environment variable that identifies this worker's processes. */
   readonly worker: string;
 }
 

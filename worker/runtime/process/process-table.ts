@@ -57,7 +57,7 @@ function entryOf(record: ProcessRecord): Entry {
 export interface ProcessTableOptions {
   /** A private directory for records and exit statuses; created if missing. */
   readonly dir: string;
-  /** Mark that distinguishes this worker's processes from those of others. */
+  /** Value of the environment variable (a "mark") that distinguishes this worker's processes from those of others. */
   readonly worker: string;
   /** Whether processes can leave their task's group, because no pid namespace holds them. */
   readonly mayEscape: boolean;
@@ -104,7 +104,7 @@ export class ProcessTable {
    */
   async adopt(known: ReadonlySet<string>): Promise<readonly string[]> {
     const others: string[] = [];
-    // First the helpers of a dead swarmd, because one of them might start another task.
+    // First kill the helpers of a dead swarmd, which have no task id, because one of them might start another task.
     await this.#leftovers.endAll(({ taskId }) => taskId === "");
     const marked = await findMarked(this.#options.worker);
     endLostCommands(marked);

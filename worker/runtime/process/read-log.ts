@@ -9,7 +9,10 @@ export const CHUNK_BYTES = 65_536;
 /** Longer lines are split. */
 const LINE_BYTES_MAX = 65_536;
 export const NEWLINE = 10;
-/** Marks that a following reader has passed are dropped in batches of this size. */
+/**
+ * A mark records the length of a stream at some time, and so dates its lines. Marks that a following reader has passed
+ * are dropped in batches of this size.
+ */
 const MARKS_DONE_MAX = 1_024;
 
 /** Offsets up to which the streams are read. */

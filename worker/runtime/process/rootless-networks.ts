@@ -18,8 +18,9 @@ const MAKE_NAMESPACES = 'exec 6</proc/self/ns/net; exec /usr/bin/unshare --net -
 
 /**
  * Shell script that gives the task's program a network namespace with its interfaces, as the root of the user namespace
- * that has the fabric. The argument before the program is the script that connects it. Errors are
- * written to descriptor 3, like those of a sandbox. The kernel removes everything with the last process.
+ * that has the fabric (the network namespace with the node's overlays). The argument before the program is the script
+ * that connects it. Errors are written to descriptor 3, like those of a sandbox. The kernel removes everything with the
+ * last process.
  */
 function networkScript(mounts: readonly Cover[]): string {
   const { uid, gid } = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };

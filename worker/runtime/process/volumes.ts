@@ -85,7 +85,8 @@ export class Volumes implements VolumeStore {
       const isRemote = !isOnDisk({ driver: "", fileSystem: options["type"] ?? "" });
       const boundDir = boundDirectory(options);
       const source = isImageVolume(name) ? await sourceOf(path) : "";
-      // Only the task that writes to the source knows when its files may be moved.
+      // `source` is an anonymous volume whose files this one is yet to get. Report the volume as mounted while that
+      // exists: only the task that writes to it knows when its files may be moved.
       const isMounted = existsSync(source);
       volumes.push({
         name,
@@ -155,7 +156,7 @@ export class Volumes implements VolumeStore {
   applyOptions(task: Task, wanted: readonly WantedVolume[]): void {
     for (const one of wanted) {
       const existing = this.#outdated(one);
-      // A directory that is empty now may be in use.
+      // Never count the volume as empty: a directory that is empty now may be in use.
       if (!existing || !mayRecreate(task, { ...existing, isEmpty: false }, one)) continue;
       const record: VolumeRecord = { labels: existing.labels, options: one.options };
       replaceFileSync(this.#recordOf(one.name), JSON.stringify(record));

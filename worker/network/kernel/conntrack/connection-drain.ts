@@ -13,7 +13,7 @@ export const LASTING_MS = 2_000;
 export const DRAIN_MAX_MS = 10_000;
 
 export interface ConnectionDrainModules extends Pick<BaseModules, "clock" | "log"> {
-  /** Tools that run in the fabric; closed with the drain. */
+  /** Tools that run in the network namespace with the node's overlays; closed with the drain. */
   readonly tools: Tools;
   readonly families: readonly Family[];
 }

@@ -48,13 +48,16 @@ function isUdpPort(end: string): boolean {
 export class Conntrack implements Reconciler {
   readonly #clock: Clock;
   readonly #log: Logger;
-  /** Tools that run in the fabric, and on the host. */
+  /** Tools that run in the fabric (the network namespace with the node's overlays), and on the host. */
   readonly #tools: Tools;
   readonly #host: Tools;
   readonly #families: readonly Family[];
   /** Endpoints whose connections have yet to be deleted. */
   readonly #outdated = new Set<string>();
-  /** The addresses of the serving tasks, for each UDP port of the first map that has not become new since. */
+  /**
+   * The addresses of the serving tasks, for each "adopted" UDP port: one that was already published when this process
+   * first saw the overlay, and has not been published anew since.
+   */
   readonly #adopted = new Map<string, ReadonlySet<string>>();
   #deleting: Promise<void> | undefined;
   /** Ends the wait before a deletion. */
@@ -189,7 +192,10 @@ export class Conntrack implements Reconciler {
     }
   }
 
-  /** Every UDP port is new to a swarmd that has restarted, although its clients may reach their tasks already. */
+  /**
+   * Records the UDP ports whose entries to serving tasks are kept. Every port looks new to a swarmd that has restarted,
+   * although its clients may reach their tasks already.
+   */
   #adoptPorts(overlay: LocalOverlay): void {
     const serving = servingTasks(overlay);
     for (const { service, port } of udpPorts(overlay)) {
@@ -219,7 +225,8 @@ function endsOf(overlay: LocalOverlay): Ends {
   if (ownIpv6 !== "") ends.set(`from ${ownIpv6}`, "");
   for (const { address, ipv6, taskId, nodeId, nodePorts, serves } of map.tasks.values()) {
     const { underlay = "", down } = map.nodes.get(nodeId) ?? {};
-    // Nobody reports the end of such a task, so it stays on the map for a day.
+    // Count a task that does not serve and whose node is down as gone. Nobody reports its end, so it stays on the map
+    // for a day.
     if (down && !serves) continue;
     for (const ip of [address, ipv6].filter((one) => isIP(one) !== 0)) {
       ends.set(ip, taskId);

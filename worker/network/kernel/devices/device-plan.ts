@@ -75,7 +75,7 @@ class PlanWriter implements DevicePlan {
       }
     for (const address of wanted.addresses)
       if (!held.addresses.has(address)) {
-        // The managers make sure that no other node has it.
+        // Skip IPv6 duplicate address detection: the managers make sure that no other node has the address.
         this.#put("address replace", address, name, address.includes(":") ? "nodad" : "");
         this.#differIn("address", address, name, { expected: address, actual: "" });
       }

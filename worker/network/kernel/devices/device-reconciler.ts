@@ -9,7 +9,10 @@ import { mtuOf, wantedVxlans, type Devices, type Underlay } from "./devices.ts";
 import { readDevices } from "./kernel-state.ts";
 import { NO_HOST_STATE, readHostState, underlayOf } from "./underlay.ts";
 
-/** Keeps the VXLAN interfaces in the fabric, with their addresses, routes, neighbour entries and forwarding entries. */
+/**
+ * Keeps the VXLAN interfaces in the fabric (the network namespace with the node's overlays), with their addresses,
+ * routes, neighbour entries and forwarding entries.
+ */
 export class DeviceReconciler implements ComparingReconciler {
   readonly #host: Tools;
   readonly #fabric: Tools;
@@ -75,8 +78,8 @@ export class DeviceReconciler implements ComparingReconciler {
   }
 
   /**
-   * Two nodes do not switch to the tunnel at the same moment. So while an overlay has two interfaces, a packet may arrive on
-   * the one that the route back does not use.
+   * Loosens `rp_filter` while an overlay has both a plain and a WireGuard interface. Two nodes do not switch to
+   * WireGuard at the same moment, so a packet may arrive on the interface that the route back does not use.
    */
   async #acceptBothTransports(overlays: readonly LocalOverlay[]): Promise<void> {
     const lines = overlays

@@ -17,7 +17,7 @@ export interface Device {
   readonly addresses: ReadonlySet<string>;
   /** MAC by IP address. */
   readonly neighbours: ReadonlyMap<string, string>;
-  /** Forwarding entries, by MAC: the address of the node, and the interface if it is the tunnel. */
+  /** Forwarding entries, by MAC: the address of the node, and the interface if it is the WireGuard tunnel. */
   readonly forwarding: ReadonlyMap<string, string>;
   /** Routes through the interface, by destination: the source address (the node's own), and the MTU if set. */
   readonly routes: ReadonlyMap<string, string>;
@@ -113,8 +113,9 @@ function madeOf(overlay: LocalOverlay, way: Underlay, transport: Transport): str
 }
 
 /**
- * An entry for the tunnel names that interface, so its packets are dropped if the tunnel is gone. It exists before the node
- * has switched, so that no packet is lost then. A node that has switched has no entry for plain packets.
+ * An entry for the tunnel names that interface, so its packets are dropped if the tunnel is gone. It exists before
+ * traffic to the peer is switched from plain VXLAN to the tunnel, so that no packet is lost then. A peer that has been
+ * switched has no entry for plain packets.
  */
 function forwardingOf({ peers }: LocalOverlay, transport: Transport): Device["forwarding"] {
   const entries = new Map<string, string>();

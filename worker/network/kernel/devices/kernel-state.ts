@@ -32,7 +32,7 @@ interface ShownForwarding {
   readonly viaIf?: string;
 }
 
-/** The VXLAN interfaces of the fabric, as the kernel's tools print them. */
+/** The VXLAN interfaces in the network namespace with the node's overlays, as the kernel's tools print them. */
 export interface KernelState {
   readonly links: readonly ShownLink[];
   readonly addresses: readonly Partial<ShownAddresses>[];

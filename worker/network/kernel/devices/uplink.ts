@@ -6,7 +6,10 @@ import type { Tools } from "../tools.ts";
 
 /** Large enough for any packet that the host and the overlays carry. */
 const MTU = 65_000;
-/** The fabric's routing table for packets with {@link TO_HOST_MARK}. */
+/**
+ * The routing table for packets with {@link TO_HOST_MARK} in the fabric, the network namespace with the node's
+ * overlays.
+ */
 const TO_HOST_TABLE = 83;
 const SETTINGS = "/proc/sys/net";
 const BATCH = ["-oneline", "-force", "-batch", "-"];

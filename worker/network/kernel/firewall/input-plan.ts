@@ -14,7 +14,10 @@ import { IPV4, type Family } from "../family.ts";
 import { HOST_END, INPUT_TABLE } from "../names.ts";
 import { PROTOCOLS } from "../nft/rules.ts";
 
-/** The interfaces through which tasks reach the host: the fabric's, and two bridges of the Docker Engine. */
+/**
+ * The interfaces through which tasks reach the host: the link from the overlays' network namespace, and two bridges of
+ * the Docker Engine.
+ */
 const TASK_DEVICES: readonly string[] = [HOST_END.device, "docker0", GATEWAY_BRIDGE];
 export const OF_TASKS = `{ ${TASK_DEVICES.map((name) => `"${name}"`).join(", ")} }`;
 

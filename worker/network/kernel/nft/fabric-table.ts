@@ -103,8 +103,8 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         SKIP_MIDSTREAM,
         `iifgroup . ${ip} daddr vmap @services`,
         `${FROM_HOST} meta l4proto . th dport vmap @ports`,
-        // A task that is only on the ingress network sends its DNS queries to the uplink's address. Redirect them to
-        // the node's DNS server.
+        // A task that is only on the ingress network sends its DNS queries to the address of the uplink, this
+        // namespace's link to the host. Redirect them to the node's DNS server.
         ...only(
           IPV4,
           `${mayLeave} ip daddr ${FABRIC_END.ip} meta l4proto { 6, 17 } th dport 53 redirect`,

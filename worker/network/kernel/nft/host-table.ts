@@ -45,7 +45,8 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
       rules: [
         // Otherwise each connection between two tasks would use two more conntrack entries.
         `${isFromPeer} iifname != ${OF_TASKS} notrack accept`,
-        // The fabric's link has `route_localnet`, for replies to clients at 127.0.0.1.
+        // Keeps tasks away from the host's loopback addresses. The link to the fabric (the network namespace with the
+        // node's overlays) has `route_localnet`, for replies to clients at 127.0.0.1.
         `${ip} daddr ${loopback} iifname != "lo" drop`,
       ],
     },
@@ -88,7 +89,8 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
       hook: "filter hook forward priority -5",
       rules: [
         "ct state established,related accept",
-        // With the node's address as their source, other nodes would accept them into any overlay.
+        // Drop VXLAN packets from tasks: with the node's address as their source, other nodes would accept them into
+        // any overlay.
         `udp dport @vxlan-ports iifname ${OF_TASKS} drop`,
         "ct status dnat accept",
         `oifname ${FABRIC} drop`,
@@ -123,9 +125,10 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
           elements.put("forwarded-at", `${address} . ${element}`);
       continue;
     }
-    // Where no task serves, swarmd may hold the client (relayed-ports.ts). IPv6 clients of a service whose tasks have only
-    // IPv4 addresses are forwarded by swarmd (port-holder.ts).
-    // A port for the node's own tasks is left to other programs while none serves. Without one, the kernel refuses clients.
+    // The kernel refuses the clients of a port without a serving task, except in three cases:
+    // - swarmd may keep the client waiting for a task (relayed-ports.ts).
+    // - swarmd forwards IPv6 clients of a service whose tasks have only IPv4 addresses (port-holder.ts).
+    // - A port that leads only to the node's own tasks is left to other programs. If none listens, clients are refused.
     const isRefused =
       (family === IPV4 || port.protocol !== PortProtocol.TCP) &&
       !isRelayed(service, port) &&
@@ -137,14 +140,18 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
   return { ...NO_RULES, elements: elements.sets };
 }
 
-/** The nodes that may send unencrypted VXLAN packets, and the ports for them. They are in the table of the nodes' own addresses. */
+/**
+ * The nodes that may send unencrypted VXLAN packets, and the ports for them. They go into the table for the IP version
+ * of the nodes' underlay addresses.
+ */
 function commonRules(overlays: Iterable<LocalOverlay>, family: Family): Rules {
   const elements = new Elements();
   for (const { ports, transports, peers, underlay: own } of overlays) {
     if (isIPv6(own) !== (family === IPV6)) continue;
     elements.put("vxlan-ports", `${ports.plain}`);
     if (!transports.includes("plain")) continue;
-    // This includes the nodes that this one has switched to the tunnel, because they may switch a moment later.
+    // This includes the nodes that this one has switched to the WireGuard tunnel, because they may switch a moment
+    // later.
     for (const { underlay } of peers.values()) elements.put("peers", underlay);
   }
   return { ...NO_RULES, elements: elements.sets };

@@ -114,7 +114,10 @@ export class RuleReconciler implements ComparingReconciler {
     return different;
   }
 
-  /** Only without a table: `ip monitor` does not see rules. */
+  /**
+   * The periodic comparison may be skipped only while no table is needed, because `ip monitor` does not report changes
+   * of rules.
+   */
   canRest(all: OverlaysInUse): boolean {
     return !this.#isNeeded(all);
   }
@@ -218,7 +221,10 @@ export class RuleReconciler implements ComparingReconciler {
     this.#retired.clear();
   }
 
-  /** Whether they have changed since the last call. The resulting table changes are not external changes. */
+  /**
+   * Whether what the rules depend on besides the overlays, such as the node's addresses, has changed since the last
+   * call. The resulting table changes do not count as changes by another program.
+   */
   #hasOtherCircumstances(all: OverlaysInUse): boolean {
     const before = this.#circumstances;
     this.#circumstances = this.#table.circumstances?.(all.values()) ?? "";

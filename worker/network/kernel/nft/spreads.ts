@@ -36,7 +36,10 @@ export function serviceSpread(
   return spreadOf(overlay, service, null, tasks, (task) => family.of(task.address, task.ipv6));
 }
 
-/** The published ports of the ingress network, except those that swarmd relays for their header (relayed-ports.ts). */
+/**
+ * The published ports of the ingress network, except those that swarmd relays to add a PROXY protocol header
+ * (relayed-ports.ts).
+ */
 export function* publishedPorts(overlay: LocalOverlay, family: Family): Iterable<KernelPort> {
   const serving = servingTasks(overlay);
   for (const service of overlay.map.services.values()) {
@@ -118,7 +121,8 @@ export function servingTasks({
   nodeId,
   peers,
 }: LocalOverlay): ReadonlyMap<string, readonly OverlayTask[]> {
-  // A node that is on the overlay but no peer cannot be reached, as when it has no key.
+  // A node that has an address on the overlay but is not among `peers` cannot be reached, as when it has no WireGuard
+  // key.
   const isReached = (id: string): boolean =>
     id === nodeId || peers.has(id) || !map.nodes.get(id)?.address;
   const serving = [...map.tasks.values()].filter(

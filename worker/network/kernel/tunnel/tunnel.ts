@@ -23,7 +23,10 @@ const PORT_WAIT_MS = 3_000;
 const PORT_CHECK_MS = 50;
 /** Peers changed by one `wg set`, which has them as arguments. */
 const PEERS_PER_COMMAND = 500;
-/** A peer's packets have its address on an overlay as their source, and the route to that is the overlay's. */
+/**
+ * Reverse path filtering must be off: a peer's packets have its overlay address as their source, and the route to that
+ * address uses the overlay's interface, not this one.
+ */
 const SOURCE_CHECK = `/proc/sys/net/ipv4/conf/${TUNNEL}/rp_filter`;
 const SET_UP = `echo 0 >${SOURCE_CHECK} && ip link set ${TUNNEL} mtu ${MTU} up`;
 const IS_SET_UP = `grep -qx 0 ${SOURCE_CHECK} && ip link show up dev ${TUNNEL} | grep -q 'mtu ${MTU} '`;
@@ -33,7 +36,7 @@ const NEVER = new AbortController().signal;
 export interface TunnelModules {
   readonly host: Tools;
   readonly fabric: Tools;
-  /** Refers to the fabric. */
+  /** File that refers to the fabric, the network namespace with the node's overlays. */
   readonly fabricFile: string;
   readonly wireguard: WireGuard;
   readonly clock: Clock;

@@ -20,8 +20,9 @@ const REVERSE_IPV6 = /^((?:[\da-f]\.){32})ip6\.arpa$/;
 /** Labels that name a service of a host (RFC 2782): `_http._tcp.`. */
 const SERVICE_LABELS = /^(?:_[^.]+\.)+/;
 /**
- * What the swarm's proxy asks, also for a service that has just been removed. All its sites would wait for another name server, and
- * it would send requests to any address that this one names.
+ * `tasks.SERVICE_ID`, which the swarm's reverse proxy looks up, also for a service that has just been removed. Such a
+ * query is never forwarded: all the proxy's sites would wait for the other name server, and the proxy would send
+ * requests to any address that this server returns.
  */
 const TASKS_BY_ID = new RegExp(`^tasks\\.[0-9a-z]{${ID_LENGTH}}$`);
 

@@ -149,7 +149,8 @@ export class OverlayNames {
     if (known) return known;
     const service = this.#services.get(serviceId);
     const tasks = this.#servingByService.ids(serviceId).flatMap((id) => this.#tasks.get(id) ?? []);
-    // Tasks only answer on the proxy's network. With a cookie for affinity, it picks one of these for a new visitor, and a canary needs its share.
+    // `onlyAnswers` marks tasks on the network of the swarm's reverse proxy. With cookie affinity, the proxy picks one
+    // of these addresses for a new visitor, so they are weighted to give a canary its share.
     const isForProxy = service && tasks.some(({ onlyAnswers }) => onlyAnswers);
     const turns = isForProxy ? weightedTasks(service, tasks) : tasks;
     const addresses = this.#addresses(turns.map(({ taskId }) => taskId));

@@ -138,7 +138,7 @@ async function removeImage(
     const isOurs = tags.every((tag) => references.some((one) => isTag(one, tag)));
     // It was used or pushed during this round.
     if (records.get(id)?.usedAtMs !== usedAtMs) return false;
-    // The newest build has the image's name, until the next one takes it.
+    // The newest build also has the image's plain name. Keep it, and its record, until the next build takes that name.
     if (!isOurs && isBuilt) return false;
     if (!isOurs) {
       log.info({ image: id, tags }, "a pulled image has another name now and is kept");

@@ -17,7 +17,10 @@ export interface PulledImage {
   readonly isBuilt?: boolean;
 }
 
-/** An engine has one tag time for all tags of an image. Up to `untilMs`, it is that of a tag that this node added. */
+/**
+ * Records that this node has tagged an image. An engine has one tag time for all tags of an image; a time up to
+ * `untilMs` comes from this node's tag, not from a user's.
+ */
 export interface OwnTag {
   readonly id: string;
   readonly untilMs: number;

@@ -152,7 +152,8 @@ export class EngineImageStore implements ImageStore {
     const expected = image?.id ?? "";
     const configs = await configsOf(expected, documents.read);
     const allowed = [expected, ...configs.map(({ digest }) => digest)];
-    // A user's own engine may have ids of another kind.
+    // An image that a user has pushed is recognized by its layers, because the user's engine may have ids of another
+    // kind.
     const isUpload = isPushed && !image?.nodeId && found?.layers.join() === image?.layers.join();
     if (found && (isUpload || allowed.includes(found.configId || id))) return found;
     const text = `image ${expected} arrived as ${found?.configId || id || "nothing"}: it is damaged`;
@@ -169,7 +170,8 @@ export class EngineImageStore implements ImageStore {
     const alias = sentAs === id || sentAs === configId ? [] : [aliasTag(name, sentAs)];
     const copies = [copyTag(name, configId || id), ...alias];
     await engine.tag(id, isPushed ? [...copies, name] : copies, clock.now(), signal);
-    // An existing copy without a record was pushed to be kept, and only a user removes it.
+    // An image that already has one of Skep's tags (`NAME:skep-HEX`), but no record, was pushed to be kept. It stays
+    // unrecorded, so that only a user removes it.
     const isKept = !records.has(id) && tags.some(isCopyTag);
     if (isKept || (isPushed && !isBuilt)) return records.forget(id);
     for (const copy of copies)
