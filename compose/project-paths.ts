@@ -12,7 +12,7 @@ import type { Mount, ServiceSpec } from "../contract/api/service-types.ts";
 import { isProcess } from "./keys/edit.ts";
 import { digestOf } from "../contract/name-digest.ts";
 import { entriesOf } from "../contract/api/host-access.ts";
-import { cleanPath, isDeclaredData } from "../contract/bind-mount.ts";
+import { cleanPath, holdsNothing, isDeclaredData } from "../contract/bind-mount.ts";
 import {
   DATA_LABEL,
   DIRECTORIES_LABEL,
@@ -464,7 +464,10 @@ function plainAccess(file: ProjectFile): ProjectFile {
   return { ...file, UID: 0, GID: 0, Mode: file.Mode & 0o111 ? 0o555 : 0o444 };
 }
 
-/** A path that was declared to be data and has become a volume needs no declaration, which only bind mounts may have. */
+/**
+ * Removes from the label `skep.data` the paths whose bind mounts have become volumes, since a volume counts as data anyway. That is
+ * not so for one at a path for logs or temporary files, which keeps its declaration.
+ */
 function withoutRelocatedData(given: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { [DATA_LABEL]: declared, ...others } = spec.Labels ?? {};
   if (!declared) return spec;
@@ -473,7 +476,7 @@ function withoutRelocatedData(given: ServiceSpec, spec: ServiceSpec): ServiceSpe
       ({ Type, Target = "" }) => Type === type && isDeclaredData(Target, [target]),
     );
   const kept = entriesOf(declared).filter(
-    (one) => !(has(given, "bind", one) && has(spec, "volume", one)),
+    (one) => holdsNothing(one) || !(has(given, "bind", one) && has(spec, "volume", one)),
   );
   return {
     ...spec,

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { join } from "node:path";
 import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL } from "../../contract/api/labels.ts";
+import { neededVolumes } from "../../model/data/task-storage.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { until } from "../system/until.ts";
 import { assertMentions } from "../assert-error.ts";
@@ -1127,6 +1128,13 @@ describe("an edit of a project", function () {
     const volumes = 'volumes: ["./logs:/kafka/logs", "/srv/logs:/other/logs"]';
     await rig.up(web("kafka", `${volumes}, ${labelled('skep.data: "/kafka/logs,/other/logs"')}`));
     assert.equal(await rig.labels("skep.data"), "shop_kafka=/other/logs");
+  });
+
+  it("keeps the declaration of data for a directory at a path for logs, which becomes a volume", async () => {
+    const volumes = 'volumes: ["./audit:/var/log/audit"]';
+    await rig.up(web("web", `${volumes}, ${labelled("skep.data: /var/log/audit")}`));
+    const [{ spec }] = rig.cluster.store.view.service.named("shop_web");
+    assert.deepEqual(neededVolumes(spec.task), ["shop_dir.audit"]);
   });
 
   it("asks before it uploads a volume of this machine", async () => {
