@@ -34,7 +34,7 @@ export interface Planner {
   ): Promise<ReturnType<Calls[K]>>;
   /**
    * Counts memory that a request keeps between calls, until the result is disposed.
-   * @throws SwarmError `unavailable` if the requests together would keep too much
+   * @throws RequestError 429 if the requests together would keep too much
    */
   hold(bytes: number): Disposable;
 }

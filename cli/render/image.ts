@@ -1,4 +1,4 @@
-/** Shortens an image name: without `docker.io/library/`, and without the digest if it has a tag. */
+/** Shortens an image name: without `docker.io/library/`, and without its digest. */
 export function familiarImage(image: string): string {
   return image
     .replace(/^(?:docker\.io|index\.docker\.io)\//, "")

@@ -115,7 +115,7 @@ export class PeerLink {
     this.#connect();
   }
 
-  /** Closes the stream for good, without calling {@link PeerLinkEvents}. */
+  /** Closes the stream for good, without calling the callbacks of {@link PeerLinkModules}. */
   close(): void {
     this.#state = "closed";
     this.#cancelTimer();
