@@ -2,8 +2,8 @@
 # Writes the state directories and backups of a release, with a build of that release. Run it once for each release and
 # commit the result: a state written by the current build would prove nothing about the format of the release.
 #
-#     git clone . ../release && git -C ../release checkout ec561d13 && (cd ../release && npm ci)
-#     sudo test/golden/make.sh ../release 0.6.0 && npx oxfmt test/golden
+#     git clone . ../release && git -C ../release checkout COMMIT && (cd ../release && npm ci)
+#     sudo test/golden/make.sh ../release 0.7.0 && npx oxfmt test/golden
 #
 # Runs a manager and two workers of that build in a network namespace, creates one object of every kind, and stops the nodes
 # while they are working: first with SIGTERM, and after a restart with SIGKILL, so that the journal has entries that the
@@ -11,7 +11,7 @@
 # (read-state.ts, run in the release's checkout). The folder `files` has what is not in these states: a client's files, those
 # of the Docker runtime (write-files.ts), the records that need containers (write-records.ts), a Compose project and
 # off-site repositories.
-# Needs root, jq, curl, tar, iproute2, nftables, conntrack, rsync and restic, but no network.
+# Needs root, jq, curl, tar, iproute2, nftables, conntrack, WireGuard, rsync and restic, but no network.
 # The keys and tokens were never used elsewhere.
 set -euo pipefail
 [ -n "${SKEP_OWN_NETWORK:-}" ] || SKEP_OWN_NETWORK=1 exec unshare --net --mount --uts "$0" "$@"
@@ -68,6 +68,8 @@ tasks_are() { # SERVICE STATE COUNT [MANAGER]
 }
 snapshot_exists() { compgen -G "$dir/manager/raft/snapshots/*.snapshot" >/dev/null; }
 backup_exists() { [ -n "$(swarm manager backup ls -q)" ]; }
+state_backup_exists() { compgen -G "$dir/$1/state-backups/*$2.backup" >/dev/null; } # NODE END_OF_NAME
+release_is_done() { swarm project stack ls | grep -q '(done)'; }
 node_is() { [ "$(api manager /nodes | jq -r ".[]|select(.Description.Hostname==\"$1\").Status.State")" = "$2" ]; }
 
 start manager
@@ -178,6 +180,8 @@ swarm manager backup volume save -q --passphrase-file "$dir/passphrase" archive 
 swarm manager service update -q -d --label-add 'skep.backup.schedule=* * * * *' --label-add skep.backup.keep=3 shop_db
 until_true backup_exists
 swarm manager service update -q -d --label-add "skep.backup.schedule=0 3 1 $(date -d '6 months' +%-m) *" shop_db
+# The worker does not meet this service's constraint, so the swarm's key encrypts its copy of the set.
+swarm manager backup create -q archive
 swarm manager service scale -d archive=0
 until_true tasks_are archive running 0
 # A rollout that does not end while a test runs the state.
@@ -187,7 +191,11 @@ until_true tasks_are web running 2
 # The release takes a snapshot when its keys change, and otherwise after 50,000 entries.
 swarm manager update --autolock=true
 until_true snapshot_exists
+until_true state_backup_exists manager ".key-*"
 swarm manager update --autolock=false
+until_true state_backup_exists manager Z
+# Its unlock key is gone.
+rm "$dir"/manager/state-backups/*.key-*.backup
 kill -9 "${pids[spare]}"
 until_true node_is spare down
 until_true test -s "$dir/manager/worker/networks"
@@ -224,6 +232,8 @@ end() { # SIGNAL NODE…
 
 end TERM worker manager
 save manager-stopped manager
+# For read-state.ts. A real worker does not have this key.
+jq -r '.manager.objects.cluster[0].backupKey' "$out/manager-stopped.json" >"$dir/worker/passphrase"
 save worker-stopped worker
 start manager
 start worker
@@ -234,9 +244,14 @@ end KILL manager worker
 save manager-killed manager
 save worker-killed worker
 
+# It keeps the nightly backups of a swarm that it has left, and the unlock key encrypts that of its present swarm.
 start locked
+swarm locked init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
+until_true state_backup_exists locked Z
+swarm locked leave --force
 swarm locked init --autolock --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
 swarm locked unlock-key -q >"$dir/locked/unlock-key"
+until_true state_backup_exists locked ".key-*"
 swarm locked config create only - <<<"one"
 end KILL locked
 save manager-locked locked
@@ -257,6 +272,16 @@ for front in old new; do
   echo "services: { $front: { image: $front:1, ports: ['8081:80'], deploy: { labels: { skep.https: 'blog.invalid:80' } } } }" >"$dir/blog.yaml"
   swarm leaderless stack deploy -d --prune --resolve-image never -c "$dir/blog.yaml" blog
 done
+swarm leaderless service create -q -d --name staff --label skep.https=staff.invalid:80 --label skep.https.allow=192.0.2.0/24 \
+  --no-resolve-image staff:1
+swarm leaderless service rm staff
+# A global service with a directory on each node, and a project whose services keep the request that has stopped them.
+swarm leaderless service create -q -d --runtime process --name spool --mode global --mount "type=bind,source=$dir/uploads,target=$dir/mnt" -- sleep 3600
+until_true tasks_are spool running 1 leaderless
+mkdir "$dir/notes"
+echo 'services: { app: { image: process, command: sleep 3600, network_mode: host, deploy: { labels: { skep.runtime: process } } } }' >"$dir/notes/compose.yaml"
+(cd "$dir/notes" && swarm leaderless up -d --yes --resolve-image never && swarm leaderless compose stop -t 7)
+swarm leaderless update --name office --metrics-allow 192.0.2.0/24 --volume-policy start-empty --backup-schedule off --overlay-encryption off
 join_cluster peer leaderless manager
 end KILL peer
 until_true grep -qs '"queue":\[{' "$dir/leaderless/notifications.json"
@@ -288,7 +313,8 @@ volumes: { data: {}, wal: {} }
 YAML
 for edition in first second; do
   echo "EDITION=$edition" >"$dir/files/wiki/.env"
-  (cd "$dir/files/wiki" && swarm project up --yes --resolve-image never)
+  (cd "$dir/files/wiki" && swarm project up -d --yes --resolve-image never)
+  until_true release_is_done
   # The second set shares the file `same` with the first.
   swarm project service exec wiki_db sh -c "echo $edition | tee -a /mnt/rows /media/rows; [ -e /mnt/same ] || echo same >/mnt/same" </dev/null
   swarm project backup create -q wiki_db
@@ -308,13 +334,16 @@ end TERM project
 save manager-project project
 pack "$dir/repository" "$dir/files/repository.tar.gz"
 
-# A swarm that encrypts its sets, with one set here and off-site.
+# A swarm that encrypts its sets, with one set here and off-site, and a restore that can be undone.
 start sealed --backup-dir "$dir/sealed/backups" --backup-passphrase-file "$dir/passphrase"
 swarm sealed init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
 swarm sealed update --backup-schedule "0 3 1 $(date -d '6 months' +%-m) *" --backup-keep-monthly 3
 swarm sealed service create -q --runtime process --name vault --mount source=vault,target=/mnt -- sleep 3600
 swarm sealed service exec vault sh -c 'echo confidential >/mnt/rows' </dev/null
 swarm sealed backup create -q vault
+until_true tasks_are vault running 1 sealed
+swarm sealed service exec vault sh -c 'echo replaced >>/mnt/rows' </dev/null
+swarm sealed backup restore -q --yes vault
 until_true tasks_are vault running 1 sealed
 copy_off_site sealed
 swarm sealed service exec vault sh -c 'echo unsaved >>/mnt/rows' </dev/null

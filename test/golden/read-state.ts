@@ -3,7 +3,7 @@
  * in the release's checkout. Run as a program it prints the result as JSON.
  */
 import { X509Certificate } from "node:crypto";
-import { createReadStream, existsSync } from "node:fs";
+import { createReadStream, existsSync, globSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -30,6 +30,7 @@ import { openTaskStore } from "../../worker/agent/task-store.ts";
 import { BackupFiles } from "../../worker/data/backup-files.ts";
 import { generationsOf } from "../../worker/data/generation.ts";
 import { MapsFile } from "../../worker/network/maps-file.ts";
+import { openKey, publicKeyOf } from "../../worker/network/kernel/tunnel/key-file.ts";
 import { readRecord } from "../../worker/runtime/process/process-record.ts";
 
 const log = openLog({ level: "warn" });
@@ -93,6 +94,30 @@ async function readVolumeBackups(stateDir: string): Promise<readonly object[]> {
   );
 }
 
+/** The nightly backups of the state, also of former swarms. Only the cluster is listed in full, to keep the result small. */
+async function readStateBackups(stateDir: string): Promise<readonly object[]> {
+  const unlockKey = async (): Promise<string> =>
+    (await readFile(join(stateDir, "unlock-key"), "utf8")).trim();
+  const found: object[] = [];
+  for (const name of globSync("{,former-}state-backups/*.backup", { cwd: stateDir }).toSorted()) {
+    const mustBeSealed = name.includes(".key-");
+    const chunks = unsealed(createReadStream(join(stateDir, name)), unlockKey, { mustBeSealed });
+    const { origin, tables } = await decodeBackup(chunks, systemClock);
+    const { view, changeHash } = tables;
+    const counts = Object.fromEntries(KINDS.map((kind) => [kind, view[kind].size]));
+    found.push({ name, origin, changeHash, counts, cluster: [...view.cluster.all()] });
+  }
+  return found;
+}
+
+/** Null if the node has no key. */
+async function readWireGuardKey(stateDir: string): Promise<object | null> {
+  const file = join(stateDir, "worker/wireguard/key.json");
+  if (!existsSync(file)) return null;
+  const key = await openKey(file, { random: systemRandom, log });
+  return { ...key, publicKey: publicKeyOf(key) };
+}
+
 /** The notes beside the volumes of processes: the volume, the replica that has started on it, and when. */
 async function readGenerations(stateDir: string): Promise<readonly object[]> {
   const volumes = join(stateDir, "runtime/processes/volumes");
@@ -152,7 +177,12 @@ export async function readState(directory: string): Promise<object> {
   const networks = (await new MapsFile(join(directory, "worker/networks"), log).load()) ?? null;
   const backups = await readVolumeBackups(directory);
   const state = { membership, manager, tasks: assigned, processes, changes, networks, backups };
-  return plain({ ...state, generations: await readGenerations(directory) }) as object;
+  return plain({
+    ...state,
+    generations: await readGenerations(directory),
+    stateBackups: await readStateBackups(directory),
+    wireguard: await readWireGuardKey(directory),
+  }) as object;
 }
 
 /** The content of a backup in plain values. The passphrase of an encrypted one is in the file `passphrase` beside it. */

@@ -12,19 +12,25 @@ import { currentContext, readContext } from "../../cli/contexts/saved-context.ts
 import { Journal } from "../../client/migrate/journal.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
+import { parseBackupId } from "../../contract/backup-id.ts";
+import { imageVolumeAt } from "../../contract/image-volume-at.ts";
 import { unsealed } from "../../contract/sealed-stream.ts";
 import { verified, verifyArchive } from "../../contract/volume-archive/archive.ts";
 import { dueAt } from "../../manager/sites/renewal.ts";
+import { earlierDirectoryUse } from "../../model/data/directory-use.ts";
+import { filledMark } from "../../model/data/image-volumes.ts";
 import { isOpen } from "../../model/handover.ts";
 import { codec, make } from "../../proto/codec.ts";
 import type {
   AccessToken,
+  Directory,
   DrillStatus,
   SiteCertificate,
   StoreObject,
 } from "../../proto/generated.ts";
 import { ImageRecords } from "../../worker/runtime/docker/images/image-records.ts";
 import { LastOutput } from "../../worker/runtime/docker/last-output.ts";
+import { Volumes } from "../../worker/runtime/process/volumes.ts";
 import { inPieces } from "../fakes/tar.ts";
 import { differences } from "./differences.ts";
 import { factsOf, goldenFile } from "./open-golden.ts";
@@ -34,7 +40,7 @@ interface Facts {
   readonly manager: { readonly objects: { readonly accessToken: readonly AccessToken[] } };
 }
 
-for (const release of ["0.4.0", "0.5.0", "0.6.0"] as const)
+for (const release of ["0.4.0", "0.5.0", "0.6.0", "0.7.0"] as const)
   describe(`the files of release ${release} outside its state directories`, () => {
     const file = (name: string): string => goldenFile(`files/${name}`, release);
     const textOf = async (path: string): Promise<string> => (await readFile(path, "utf8")).trim();
@@ -114,7 +120,7 @@ for (const release of ["0.4.0", "0.5.0", "0.6.0"] as const)
   });
 
 describe("the records that need containers", () => {
-  for (const release of ["0.5.0", "0.6.0"] as const)
+  for (const release of ["0.5.0", "0.6.0", "0.7.0"] as const)
     it(`a site's certificate of ${release} keeps its key, its open order and its back-off`, async () => {
       const written = (await factsOf("files/site-certificate", release)) as SiteCertificate;
       const bytes = await readFile(goldenFile("files/site-certificate", release));
@@ -135,70 +141,118 @@ describe("the records that need containers", () => {
   });
 });
 
-describe("the records that the controllers of 0.6.0 have written", () => {
-  let written: readonly { readonly bytes: string; readonly read: object }[];
-  let found: readonly StoreObject[];
+for (const release of ["0.6.0", "0.7.0"] as const)
+  describe(`the records that the controllers of ${release} have written`, () => {
+    let written: readonly { readonly bytes: string; readonly read: object }[];
+    let found: readonly StoreObject[];
 
-  before(async () => {
-    written = (await factsOf("files/records", "0.6.0")) as typeof written;
-    found = written.map(({ bytes }) => codec("StoreObject").decode(Buffer.from(bytes, "base64")));
+    before(async () => {
+      written = (await factsOf("files/records", release)) as typeof written;
+      found = written.map(({ bytes }) => codec("StoreObject").decode(Buffer.from(bytes, "base64")));
+    });
+
+    it("open whole", () => {
+      const facts = written.map(({ read }) => read);
+      assert.deepEqual(differences(found, facts), []);
+    });
+
+    it("have a site's certificate that the swarm's own CA has signed, and that is not due yet", () => {
+      const [first, second] = found;
+      assert.ok(first?.object === "proxy" && second?.object === "siteCertificate");
+      const [{ proxy }, { siteCertificate }] = [first, second];
+      const { chain, key, issuedAtMs, renewAtMs } = siteCertificate;
+      const authority = new X509Certificate(proxy.caCertificate);
+      assert.ok(checkServerCertificate(chain, key, ["shop.invalid"]).verify(authority.publicKey));
+      assert.ok(authority.checkPrivateKey(createPrivateKey(proxy.caKey)));
+      assert.ok(proxy.spec);
+      assert.equal(
+        dueAt(siteCertificate, { ...proxy, spec: proxy.spec }, issuedAtMs[0]!),
+        renewAtMs,
+      );
+    });
+
+    it("name the nodes that keep an image", () => {
+      const record = found.find((one) => one.object === "keptImage");
+      assert.deepEqual(
+        [record?.keptImage.imageId, record?.keptImage.nodeIds],
+        [`sha256:${"1".repeat(64)}`, ["a", "b"]],
+      );
+    });
+
+    it("have an open hand-over of a site and a port", () => {
+      const { id, passages = [] } = found.find((one) => one.object === "handover")?.handover ?? {};
+      assert.deepEqual(
+        passages.map((one) => [id, one.entrance, one.receiverId, isOpen(one)]),
+        [
+          ["blog_old", "site", "blog_new", true],
+          ["blog_old", "port", "blog_new", true],
+        ],
+      );
+    });
+
+    it("have a drill that has passed, and one that has failed", () => {
+      const drills = found.find((one) => one.object === "service")?.service.drillStatus;
+      assert.deepEqual(
+        [drills?.passedSets.length, drills?.failedSets, drills?.failure?.output],
+        [1, [drills?.failure?.set], "no rows"],
+      );
+    });
+
+    if (release === "0.6.0") return;
+
+    it("name a damaged copy of a set", () => {
+      const damage = found.find((one) => one.object === "service")?.service.backupDamage;
+      const [copy, ...others] = damage?.copies ?? [];
+      assert.ok(copy && others.length === 0);
+      assert.equal(parseBackupId(copy.backupId)?.service, "db");
+      assert.equal(copy.text, `${copy.backupId} on ${copy.nodeId}: its checksum differs`);
+    });
+
+    it("have an image volume under the name that its next task asks for, and the directory that it covers", () => {
+      const name = imageVolumeAt("forum.1", "", "/forum/db");
+      const task = found.find((one) => one.object === "task")?.task;
+      const copy = found.find((one) => one.object === "volumeCopy")?.volumeCopy;
+      assert.ok(task);
+      assert.deepEqual(task.recordedImageVolumes, [name, filledMark(name)]);
+      assert.deepEqual([copy?.name, copy?.claims.map(({ service }) => service)], [name, ["forum"]]);
+      const directories = found.flatMap((one) => (one.object === "directory" ? one.directory : []));
+      const directory = (id: string): Directory | undefined =>
+        directories.find((one) => one.id === id);
+      assert.deepEqual(earlierDirectoryUse(task, "forum.1", { directory }), {
+        targets: ["/forum"],
+        imageVolumes: [name],
+      });
+    });
   });
 
-  it("open whole", () => {
-    const facts = written.map(({ read }) => read);
-    assert.deepEqual(differences(found, facts), []);
-  });
+for (const release of ["0.6.0", "0.7.0"] as const)
+  describe(`a secret that a container has written to under ${release}`, () => {
+    it("is what the service's next task gets", async () => {
+      const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
+      try {
+        const copies = join(directory, "copies");
+        await cp(goldenFile("files/written-secrets", release), copies, { recursive: true });
+        const copy = await placeSecret(copies, join(directory, "secret"));
+        assert.equal(await readFile(copy, "utf8"), "installed = yes\n");
+      } finally {
+        await rm(directory, { recursive: true });
+      }
+    });
 
-  it("have a site's certificate that the swarm's own CA has signed, and that is not due yet", () => {
-    const [first, second] = found;
-    assert.ok(first?.object === "proxy" && second?.object === "siteCertificate");
-    const [{ proxy }, { siteCertificate }] = [first, second];
-    const { chain, key, issuedAtMs, renewAtMs } = siteCertificate;
-    const authority = new X509Certificate(proxy.caCertificate);
-    assert.ok(checkServerCertificate(chain, key, ["shop.invalid"]).verify(authority.publicKey));
-    assert.ok(authority.checkPrivateKey(createPrivateKey(proxy.caKey)));
-    assert.ok(proxy.spec);
-    assert.equal(dueAt(siteCertificate, { ...proxy, spec: proxy.spec }, issuedAtMs[0]!), renewAtMs);
+    if (release !== "0.6.0")
+      it("is what the next task gets from its volume, which keeps its labels", async () => {
+        const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
+        try {
+          const volumes = join(directory, "file-volumes");
+          await cp(goldenFile("files/file-volumes", release), volumes, { recursive: true });
+          const file = await placeSecret(join(directory, "copies"), join(directory, "secret"));
+          assert.equal(await readFile(file, "utf8"), "installed = twice\n");
+          assert.deepEqual(
+            (await new Volumes(volumes).list("")).map(({ name, labels }) => [name, labels]),
+            [["shop_app-ini.skep-file", { "com.docker.stack.namespace": "shop" }]],
+          );
+        } finally {
+          await rm(directory, { recursive: true });
+        }
+      });
   });
-
-  it("name the nodes that keep an image", () => {
-    const record = found.find((one) => one.object === "keptImage");
-    assert.deepEqual(
-      [record?.keptImage.imageId, record?.keptImage.nodeIds],
-      [`sha256:${"1".repeat(64)}`, ["a", "b"]],
-    );
-  });
-
-  it("have an open hand-over of a site and a port", () => {
-    const { id, passages = [] } = found.find((one) => one.object === "handover")?.handover ?? {};
-    assert.deepEqual(
-      passages.map((one) => [id, one.entrance, one.receiverId, isOpen(one)]),
-      [
-        ["blog_old", "site", "blog_new", true],
-        ["blog_old", "port", "blog_new", true],
-      ],
-    );
-  });
-
-  it("have a drill that has passed, and one that has failed", () => {
-    const drills = found.find((one) => one.object === "service")?.service.drillStatus;
-    assert.deepEqual(
-      [drills?.passedSets.length, drills?.failedSets, drills?.failure?.output],
-      [1, [drills?.failure?.set], "no rows"],
-    );
-  });
-});
-
-describe("a secret that a container has written to under 0.6.0", () => {
-  it("is what the service's next task gets", async () => {
-    const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
-    try {
-      const copies = join(directory, "copies");
-      await cp(goldenFile("files/written-secrets", "0.6.0"), copies, { recursive: true });
-      const copy = await placeSecret(copies, join(directory, "secret"));
-      assert.equal(await readFile(copy, "utf8"), "installed = yes\n");
-    } finally {
-      await rm(directory, { recursive: true });
-    }
-  });
-});

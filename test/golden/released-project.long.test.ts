@@ -16,7 +16,7 @@ import { goldenFile, unpackGolden } from "./open-golden.ts";
 import { clockAfter, move, objectsOf } from "./resume.ts";
 
 /** Its service has written the row `first`, then `second`, each before a backup, and at last `unsaved`. See make.sh. */
-for (const release of ["0.5.0", "0.6.0"] as const)
+for (const release of ["0.5.0", "0.6.0", "0.7.0"] as const)
   describe(`a project of the release ${release}`, function () {
     this.timeout(240_000);
     const { signal } = new AbortController();
@@ -161,6 +161,17 @@ for (const release of ["0.5.0", "0.6.0"] as const)
           await swarm("backup restore --passphrase-file passphrase vault");
           assert.equal(await linesIn("vault", "/mnt/rows"), "confidential");
         });
+
+        if (release !== "0.6.0")
+          it("undoes the restore that the release has made", async () => {
+            directory = await unpackGolden("manager-sealed", release);
+            await move(directory);
+            const { node } = await open({ hostname: "sealed" });
+            await eventually("it leads", () => node.member?.manager?.isLeading);
+            assert.equal(await linesIn("vault", "/mnt/rows"), "confidential unsaved");
+            await swarm("backup restore --undo vault");
+            assert.equal(await linesIn("vault", "/mnt/rows"), "confidential replaced");
+          });
 
         it("restores it from its off-site repository, which needs only its own password", async () => {
           directory = fs.mkdtempSync(join(tmpdir(), "skep-golden-"));

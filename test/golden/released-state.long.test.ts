@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { verifyArchive } from "../../contract/volume-archive/archive.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { systemRandom } from "../../lib/random.ts";
+import { openedBySwarm } from "../../manager/backups/swarm-key.ts";
+import type { DataModules } from "../../manager/volumes/modules.ts";
+import { madeAtMsOf } from "../../node/backup-schedule.ts";
 import { VolumeWait } from "../../proto/generated.ts";
+import { BackupFiles } from "../../worker/data/backup-files.ts";
 import { differences, type Facts } from "./differences.ts";
 import {
   factsOf,
@@ -11,7 +18,7 @@ import {
   RELEASES,
   unpackGolden,
 } from "./open-golden.ts";
-import { readBackup, readState } from "./read-state.ts";
+import { readBackup, readState, readStore } from "./read-state.ts";
 
 for (const release of RELEASES)
   describe(`the state written by release ${release}`, () => {
@@ -92,6 +99,66 @@ describe("the golden files of 0.6.0", () => {
     for (const [state, patterns] of Object.entries(expected)) {
       const facts = JSON.stringify(await factsOf(state, "0.6.0"));
       for (const pattern of patterns) assert.ok(pattern.test(facts), `${state}: ${pattern}`);
+    }
+  });
+});
+
+describe("the golden files of 0.7.0", () => {
+  it("cover data that 0.6.0 did not store", async () => {
+    const expected = {
+      "manager-stopped": [/"overlayEncryption":2/, /"backupKey":"\w{64}"/, /"creator":\{/],
+      "manager-leaderless": [
+        /"formerSites":\[\{/,
+        /"intent":\{[^{}]*"action":"stop"/,
+        /"separateDirectories":\["/,
+        /"displayName":"office"/,
+        /"metrics":\{"clients":\["192\.0\.2\.0\/24"/,
+        /"makesNoBackups":true/,
+        /"startsEmpty":true/,
+        /"plainOverlays":true/,
+      ],
+      "manager-project": [/"state":"done"/, /compose\.yaml@/],
+      "manager-sealed": [/"replaced":"vault\.skep-replaced-/],
+    };
+    for (const [state, patterns] of Object.entries(expected)) {
+      const facts = JSON.stringify(await factsOf(state, "0.7.0"));
+      for (const pattern of patterns) assert.ok(pattern.test(facts), `${state}: ${pattern}`);
+    }
+  });
+
+  it("have the WireGuard key that the node has published", async () => {
+    const { wireguard, manager } = (await factsOf("manager-stopped", "0.7.0")) as Facts;
+    const { publicKey } = wireguard as { readonly publicKey: string };
+    assert.ok(JSON.stringify(manager).includes(`"wireguardKey":"${publicKey}"`));
+  });
+
+  it("have nightly backups of the state, whose names tell their time: plain ones of a former swarm, and an encrypted one", async () => {
+    const { stateBackups } = (await factsOf("manager-locked", "0.7.0")) as {
+      readonly stateBackups: readonly { readonly name: string }[];
+    };
+    const names = stateBackups.map(({ name }) => name);
+    assert.match(
+      names.join(" "),
+      /^(former-state-backups\/\S+Z\.backup )+state-backups\/\S+\.key-\w+\.backup$/,
+    );
+    for (const name of names) assert.ok(madeAtMsOf(name), name);
+  });
+
+  it("have a set on a worker that the key in the manager's state opens", async () => {
+    const manager = await unpackGolden("manager-stopped", "0.7.0");
+    const stateDir = await unpackGolden("worker-stopped", "0.7.0");
+    try {
+      const files = new BackupFiles({ stateDir }, { clock: systemClock, random: systemRandom });
+      const file = (await files.list("")).find(({ isSealed }) => isSealed);
+      assert.ok(file);
+      const modules = { store: await readStore(join(manager, "raft"), null) } as DataModules;
+      const chunks = (async function* () {
+        yield* files.read(file.id, new AbortController().signal);
+      })();
+      const manifest = await verifyArchive(openedBySwarm(chunks, modules));
+      assert.deepEqual([manifest?.volume, manifest?.entries], ["archive", 2]);
+    } finally {
+      for (const one of [manager, stateDir]) await rm(one, { recursive: true });
     }
   });
 });

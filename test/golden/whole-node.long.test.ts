@@ -144,7 +144,7 @@ for (const release of RELEASES)
       it("lists the scheduled backup that its manager keeps", async () => {
         await resumeStopped();
         await eventually("the manager has answered", async () =>
-          /^shop_db\.1\/shop_rows\/\w+\.tar\n/.test((await swarm("backup ls -q")).out),
+          /^shop_db\.1\/shop_rows\/\w+\.tar\n/m.test((await swarm("backup ls -q")).out),
         );
       });
 

@@ -51,7 +51,11 @@ writeFileSync(join(directory, "site-certificate.json"), JSON.stringify(renewing)
 
 const original = join(directory, "original");
 writeFileSync(await placeSecret(join(directory, "written-secrets"), original), "installed = yes\n");
-rmSync(original);
+// The next task makes a volume of a changed copy. The link at the copy's former path is absolute, so it is not kept.
+const copies = join(directory, "moved-secrets");
+writeFileSync(await placeSecret(copies, original), "installed = twice\n");
+await placeSecret(copies, original);
+for (const path of [original, copies]) rmSync(path, { recursive: true });
 
 const file = join(directory, "migration.json");
 copyFileSync(join(import.meta.dirname, "migration-1/migration.json"), file);

@@ -7,13 +7,18 @@ import { join } from "node:path";
 import { createCsr } from "../../ca/csr.ts";
 import { createRoot } from "../../ca/root.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { imageVolumeAt } from "../../contract/image-volume-at.ts";
 import { assert } from "../../lib/assert.ts";
 import { systemClock } from "../../lib/clock.ts";
+import { invalid } from "../../lib/errors.ts";
 import { silentLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
+import { readCatalog } from "../../manager/backups/catalog.ts";
+import { noteDamage } from "../../manager/backups/found-damage.ts";
 import { beginHandovers } from "../../manager/control/stacks/handovers.ts";
 import { ImageReplicator } from "../../manager/images/keep-images.ts";
 import { NodeCalls, type OpenSession } from "../../manager/node-work/node-calls.ts";
+import { runDirectoryRecords } from "../../manager/orchestrator/directory-records.ts";
 import { runCertificates } from "../../manager/sites/certificates.ts";
 import { Store } from "../../manager/store/store.ts";
 import { withSiteParts } from "../../model/sites.ts";
@@ -166,7 +171,7 @@ function withRuntime<T>(message: T, from: string, to: string): T {
   return JSON.parse(text.replaceAll(`"${from}"`, `"${to}"`)) as T;
 }
 
-/** A service whose first set has passed its drill and whose second, which is empty, has failed it; and those operations. */
+/** A service whose first set has passed its drill and whose second, which is empty, has failed it; and those operations. One copy is damaged. */
 async function drilled(): Promise<readonly StoreObject[]> {
   const world = new BackupWorld();
   const { store } = world;
@@ -210,12 +215,52 @@ async function drilled(): Promise<readonly StoreObject[]> {
     const drill = world.ask({ kind: "drillService", drillService: { service: "db" } });
     await (rows === "" ? drill.catch(() => {}) : drill);
   }
+  const [file] = (await readCatalog(world.modules, "", life.signal)).backups;
+  assert(file !== undefined, "a set is stored");
+  await noteDamage(file, invalid("its checksum differs"), world.modules, life.signal);
   const { service, dataOperation } = store.view;
   const records: readonly StoreObject[] = [
     { object: "service", service: service.resolve("db") },
     ...[...dataOperation.all()].map(
       (one) => ({ object: "dataOperation", dataOperation: one }) as const,
     ),
+  ];
+  await world.close();
+  return records;
+}
+
+/** A task whose image declares a volume below its bind mount, and the records of that volume and that directory. */
+async function withImageVolume(): Promise<readonly StoreObject[]> {
+  const world = new BackupWorld();
+  const { store } = world;
+  world.runtime = "docker";
+  await world.addNodes("m1");
+  await world.lead(true);
+  runDirectoryRecords(world.modules, life.signal).catch(() => {});
+  const mounts = [make("Mount", { type: MountType.BIND, source: "/srv/forum", target: "/forum" })];
+  const spec = make("ContainerSpec", { image: "forum", mounts });
+  const task = make("TaskSpec", { runtime: "container", container: spec });
+  await store.update((tx) => tx.create("service", aService("forum", { spec: { task } })));
+  await eventually("it runs", () => store.view.task.by("running", "forum").size === 1);
+  const name = imageVolumeAt("forum.1", "", "/forum/db");
+  await world.fill("m1", name, "row");
+  const reported = make("ContainerStatus", { imageVolumes: [name], filledImageVolumes: [name] });
+  await store.update((tx) => {
+    for (const one of tx.view.task.by("running", "forum"))
+      tx.update("task", {
+        ...one,
+        status: make("TaskStatus", { ...one.status, container: reported }),
+      });
+  });
+  await eventually("both are recorded", () => {
+    const use = store.view.directory.get("forum:/srv/forum")?.lastUse;
+    return use?.imageVolumes.length === 1 && world.copy("m1", name).claims.length === 1;
+  });
+  const { view } = store;
+  const records: readonly StoreObject[] = [
+    ...[...view.task.all()].map((one) => ({ object: "task", task: one }) as const),
+    { object: "volumeCopy", volumeCopy: world.copy("m1", name) },
+    ...[...view.directory.all()].map((one) => ({ object: "directory", directory: one }) as const),
   ];
   await world.close();
   return records;
@@ -228,6 +273,7 @@ const records = [
   ...(await keptImage()),
   ...(await drilled()),
   ...(await handedOver()),
+  ...(await withImageVolume()),
 ];
 life.abort();
 const written = records.map((record) => {
