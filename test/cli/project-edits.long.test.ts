@@ -1133,8 +1133,8 @@ describe("an edit of a project", function () {
   it("keeps the declaration of data for a directory at a path for logs, which becomes a volume", async () => {
     const volumes = 'volumes: ["./audit:/var/log/audit"]';
     await rig.up(web("web", `${volumes}, ${labelled("skep.data: /var/log/audit")}`));
-    const [{ spec }] = rig.cluster.store.view.service.named("shop_web");
-    assert.deepEqual(neededVolumes(spec.task), ["shop_dir.audit"]);
+    const { spec } = rig.cluster.store.view.service.resolve("shop_web");
+    assert.deepEqual(neededVolumes(spec?.task), ["shop_dir.audit"]);
   });
 
   it("asks before it uploads a volume of this machine", async () => {
