@@ -1,6 +1,6 @@
 import { isTree, type Tree } from "../../lib/json-tree.ts";
 import { isSameData } from "../../lib/same-data.ts";
-import { ChangeKind, type RecordedChange } from "../../proto/generated.ts";
+import { ChangeKind, type RecordedChange, type StackRelease } from "../../proto/generated.ts";
 import { eachKind, SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { type Commit } from "../store/history.ts";
@@ -81,7 +81,13 @@ export function concernsUsers({ kind, change, object, old }: StoreEvent): boolea
 function partOf(object: unknown, fields: readonly string[]): Tree {
   const all = object as Tree;
   const { spec, ...others } = Object.fromEntries(fields.map((field) => [field, all[field]]));
-  return { ...others, ...(spec as Tree | null) };
+  // The leader adds a release's state once that is final, which no user has asked for.
+  const releases = (others["releases"] as readonly StackRelease[] | undefined)?.map((one) => ({
+    ...one,
+    state: "",
+    reason: "",
+  }));
+  return { ...others, ...(releases && { releases }), ...(spec as Tree | null) };
 }
 
 function nameOf({ kind, object }: StoreEvent): string {

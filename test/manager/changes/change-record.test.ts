@@ -125,6 +125,16 @@ describe("the record of changes", () => {
     assert.deepEqual({ ...changes[0]?.askedBy }, ASKER);
   });
 
+  it("lists a stack's new release, but not the state that the leader adds to it", async () => {
+    await update((tx) => tx.create("stack", make("Stack", { id: "shop" })));
+    for (const state of ["", "succeeded"]) {
+      const releases = [make("StackRelease", { number: 1, state })];
+      await update((tx) => tx.update("stack", { ...tx.view.stack.resolve("shop"), releases }));
+    }
+    const changes = await follower.record.list(ALL);
+    assert.deepEqual(changes.map(summary), ["1 create stack shop", "2 update stack shop releases"]);
+  });
+
   it("is identical on all managers, hashes included", async () => {
     for (const name of ["a", "b", "c"]) await secret(name);
     const proof = await leader.record.verify();
