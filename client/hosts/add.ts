@@ -90,6 +90,14 @@ async function udpPortsOf(manager: Api | undefined): Promise<readonly number[]> 
   ];
 }
 
+/** A node that has failed, as after its removal from the swarm, cannot join until it has left. */
+async function failedMemberObstacles({ swarmd, destination }: Host): Promise<readonly Obstacle[]> {
+  const info = await swarmInfo(swarmd).catch(onCode(undefined, "unavailable"));
+  if (info?.LocalNodeState !== "error") return [];
+  const Cause = info.Error || "the node has failed";
+  return [{ Subject: destination, Cause, Remedy: "on that host: swarm doctor" }];
+}
+
 async function obstaclesOf(
   { host, facts }: Examined,
   manager: Api | undefined,
@@ -106,7 +114,7 @@ async function obstaclesOf(
       ...general,
       { Subject, Cause: "it is in Docker's own swarm mode", Remedy: "swarm migrate plan" },
     ];
-  if (facts.isMember) return general;
+  if (facts.isMember) return [...general, ...(await failedMemberObstacles(host))];
   return [
     ...general,
     ...portObstacles(Subject, facts, {

@@ -83,6 +83,14 @@ describe("swarm node add, on a host with Skep", () => {
 });
 
 describe("swarm node add, on hosts that lack packages", () => {
+  it("installs nothing on a node that was removed and has not left", async () => {
+    const answers = { "/info": { Swarm: { LocalNodeState: "error", Error: "it was removed" } } };
+    const before = `member=yes\nbuildxless=docker\n${FIT}`;
+    const { text, installs } = await add("--yes", { a: { before, answers } });
+    assert.deepEqual(installs, {});
+    assertMentions(text, "it was removed");
+  });
+
   it("shows what each needs, and installs that after a yes", async () => {
     const hosts = { a: { before: BARE }, b: { before: FIT }, c: { before: `missing=ip\n${FIT}` } };
     const { text, installs, hasPassed } = await add("", hosts, "y");
