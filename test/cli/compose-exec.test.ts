@@ -58,6 +58,10 @@ volumes: { media: {} }`);
     }
   });
 
+  it("names the command for a service of the swarm in a folder without a Compose file", async () => {
+    assert.match(await rig.swarm("exec db sh", 1), /no compose\.yaml.* swarm service exec db/);
+  });
+
   it("allocates a TTY only between two terminals, and unless told not to", async () => {
     await rig.compose("exec db sh", 0, TERMINAL);
     assert.ok(exec().terminal);
