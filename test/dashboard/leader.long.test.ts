@@ -30,10 +30,14 @@ describe("the dashboard of a swarm that loses its leader", function () {
       // With two points, the followers have copied at least the first.
       await page.getByLabel("Time range").waitFor({ timeout: 2 * WAIT_MS });
       const firstPoint = async (): Promise<UsagePoint | undefined> => {
-        const answer = await page.waitForResponse(
-          (one) => one.ok() && one.url().includes("/v1/usage"),
-        );
-        return ((await answer.json()) as Usage).Points[0];
+        let usage: Usage | undefined;
+        await page.waitForResponse(async (one) => {
+          if (!one.ok() || !one.url().includes("/v1/usage")) return false;
+          // Chromium does not always keep a body that the page has read. Then the next reply has to do.
+          usage ??= (await one.json().catch(() => undefined)) as Usage | undefined;
+          return usage !== undefined;
+        });
+        return usage?.Points[0];
       };
       const before = await firstPoint();
       await leader.stop("SIGKILL");
