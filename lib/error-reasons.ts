@@ -72,6 +72,8 @@ export type ErrorReason =
   | "no-advertise-address"
   /** With `name`, the volume. */
   | "no-backup"
+  /** No Compose file was named, and the folder has none. */
+  | "no-compose-file"
   | "no-earlier-deployment"
   /** A setting would have no effect. */
   | "no-effect"

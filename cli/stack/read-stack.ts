@@ -195,5 +195,6 @@ async function findComposeFiles(
   throw new SwarmError(
     "not-found",
     `there is no ${FILE_NAMES.join(", ")} here: name the file with --compose-file, or -f`,
+    { details: { reason: "no-compose-file" } },
   );
 }

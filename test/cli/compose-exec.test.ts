@@ -62,6 +62,12 @@ volumes: { media: {} }`);
     assert.match(await rig.swarm("exec db sh", 1), /no compose\.yaml.* swarm service exec db/);
   });
 
+  it("does not name that command when something else is missing", async () => {
+    const said = await rig.swarm("--context nowhere exec -p shop db sh", 1);
+    assert.match(said, /nowhere/);
+    assert.doesNotMatch(said, /service exec/);
+  });
+
   it("allocates a TTY only between two terminals, and unless told not to", async () => {
     await rig.compose("exec db sh", 0, TERMINAL);
     assert.ok(exec().terminal);

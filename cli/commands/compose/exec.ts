@@ -1,5 +1,5 @@
 import { startExec } from "../../../client/calls/exec.ts";
-import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { hasReason, invalid, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { SwarmCommand } from "../../command.ts";
 import {
@@ -7,7 +7,6 @@ import {
   composeCommandOf,
   type ComposeCommandFlags,
 } from "../../compose/command-flags.ts";
-import { projectSourceOf } from "../../compose/project-flags.ts";
 import { openProject, serviceNamed } from "../../compose/project.ts";
 import { replicaAt, wantedTasks } from "../../compose/running-tasks.ts";
 import type { Context } from "../../context.ts";
@@ -32,8 +31,7 @@ export function addComposeExec(command: SwarmCommand, context: Context): void {
     const run = composeCommandOf([first, ...rest], flags, context);
     if (run.words.length === 0) throw invalid("name the command to run");
     const project = await openProject(command, context, [key]).catch((error: unknown) => {
-      if (!isSwarmError(error, "not-found") || projectSourceOf(command).composeFile?.length)
-        throw error;
+      if (!hasReason(error, "no-compose-file")) throw error;
       const other = `For a service of the swarm, use swarm service exec ${shellWord(key)} COMMAND`;
       throw new SwarmError("not-found", `${error.message}. ${other}`, { cause: error });
     });
