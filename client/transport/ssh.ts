@@ -10,12 +10,16 @@ import type { Endpoint, SshEndpoint, SshHost } from "./endpoint.ts";
 const ANSWER_SECONDS = 15;
 
 /** ssh ends an open login after this many keepalive messages without an answer. */
-const MISSED_SIGNS = 3;
+const MISSED_KEEPALIVES_MAX = 3;
 
-/** How long the machines that are down can delay the first request, if the last one of the context is a manager. */
+/**
+ * The longest time that the search for a manager spends on machines that are down, if only the endpoint's last machine
+ * answers. Each earlier one costs a connection timeout. One may still have a shared login, which ssh gives up only after
+ * the missed keepalive messages.
+ */
 export function searchLimitMs(endpoint: Endpoint): number {
   const others = endpoint.kind === "ssh" ? (endpoint.swarm?.destinations.length ?? 0) : 0;
-  return others === 0 ? 0 : (others + MISSED_SIGNS) * ANSWER_SECONDS * 1_000;
+  return others === 0 ? 0 : (others + MISSED_KEEPALIVES_MAX) * ANSWER_SECONDS * 1_000;
 }
 
 /** Seconds for which an unused login is kept for the next command. */
@@ -51,14 +55,21 @@ export function scriptLine(script: string): string {
   return loginWords(["sh", "-c", 'eval "$(printf %b "$0")"', escaped]);
 }
 
-/** A line with which a program replaces any login shell, so that this prints nothing afterwards. rbash refuses `exec`. */
+/**
+ * A line that replaces any login shell with `command`, so that the shell adds no output when the program has ended.
+ * Restricted bash refuses `exec`, and then runs the command as a child.
+ */
 function programLine(command: readonly string[]): string {
   return `exec ${loginWords(command)} || ${loginWords(command)}`;
 }
 
 /** The command that gives `line` to the login shell on a host. */
 export function sshCommand({ user, host, port }: SshHost, line: string): readonly string[] {
-  const options = [`ConnectTimeout=${ANSWER_SECONDS}`, `ServerAliveInterval=${ANSWER_SECONDS}`];
+  const options = [
+    `ConnectTimeout=${ANSWER_SECONDS}`,
+    `ServerAliveInterval=${ANSWER_SECONDS}`,
+    `ServerAliveCountMax=${MISSED_KEEPALIVES_MAX}`,
+  ];
   return [
     "ssh",
     "-T",
