@@ -2,13 +2,10 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { OPENAPI, type OpenApi } from "../../../contract/routes/openapi.ts";
+import { LAST_RELEASE } from "../../system/releases.ts";
 import { breakingChanges } from "./breaking-changes.ts";
 
 const GOLDEN = path.join(import.meta.dirname, "../../golden");
-const LAST_RELEASE = fs
-  .readdirSync(GOLDEN)
-  .filter((name) => /^[\d.]+$/.test(name))
-  .toSorted((a, b) => b.localeCompare(a, "en", { numeric: true }))[0]!;
 
 /** What breaks if `value` is put at a path of the document that starts with a route or a schema's name. */
 function changesAfter(where: string, value: unknown): readonly string[] {
