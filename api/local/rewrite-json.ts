@@ -3,7 +3,7 @@ const STRING_OR_LARGE = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[])-?\d{16,}(?=[,}\]])/
 /** Matches a large integer that `rewriteJson` has wrapped in a string. */
 const KEPT = /(?<=[:,[])"\\u0000(-?\d{16,})"/g;
 
-/** Changes a JSON text of the local engine. Large integers keep all their digits. */
+/** Changes the JSON text of a reply. Large integers keep all their digits. */
 export function rewriteJson<T>(text: string, change: (value: T) => unknown): string {
   const kept = text.replace(STRING_OR_LARGE, (found) =>
     found.startsWith('"') ? found : `"\\u0000${found}"`,

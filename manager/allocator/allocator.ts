@@ -38,8 +38,8 @@ export const RECLAIM_PERIOD_MS = 600_000;
 
 /**
  * Assigns subnets to networks, ports and virtual addresses to services, and addresses to tasks and nodes. Moves a
- * task from NEW to PENDING once it has everything it needs. It is the only writer of those fields, except for the
- * endpoint of a new service that needs neither ports nor addresses.
+ * task from NEW to PENDING once it has everything it needs. It is the only writer of those fields, except for new
+ * objects that need nothing: such a service is created with its endpoint, and such a task as PENDING.
  *
  * The leases in the store are authoritative, and the state machine refuses a second holder. The allocator's own
  * records only serve to find free ports and addresses quickly.

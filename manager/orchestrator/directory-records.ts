@@ -54,9 +54,10 @@ function isRecorded(old: Task | undefined, task: Task): boolean {
 type Cause = "status" | "rescan";
 
 /**
- * Whether the task's status shows all of its image volumes (those that its image declares with `VOLUME`). Any that it
- * omits would look new to the next task. Neither anonymous volumes are reported, nor those on release 0.6.0, where a
- * completed task may have run before its node's upgrade.
+ * Whether the task's status lists all of its image volumes (those that its image declares with `VOLUME`). Only a complete
+ * list may be recorded: the next task would take an omitted volume for a new one that hides files of the directory.
+ * Nodes do not report anonymous volumes, and nodes with 0.6.0 do not report the image volumes of every service. A rescan
+ * trusts only running tasks, because a completed one may have run before its node was upgraded.
  */
 function showsImageVolumes(view: StoreView, task: Task, service: Service, cause: Cause): boolean {
   const description = view.node.get(task.nodeId)?.description;

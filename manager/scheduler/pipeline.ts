@@ -12,7 +12,7 @@ interface Step {
 export interface Explanation {
   /** `no suitable node (a on 2 nodes; b on 1 node)`, the most frequent first. */
   readonly text: string;
-  /** Whether some node would be suitable if it had more room. */
+  /** Whether some node's first refusal is for lack of room, so that the group is tried again when room is freed. */
   readonly needsRoom: boolean;
   /** The name of the filter that refuses most nodes; empty if there are none. */
   readonly filter: string;

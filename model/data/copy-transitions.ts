@@ -18,7 +18,7 @@ export type CopyState = Role | Trust | "none";
 export type Transition = readonly [from: readonly CopyState[] | "any", to: readonly CopyState[]];
 
 export const TRANSITIONS = {
-  /** A task was assigned, has started or has ended (`task-use.ts`, `image-volume-use.ts`). A one-off command claims as its service's task would. */
+  /** A task was assigned, has started or has ended (`task-use.ts`, `image-volume-use.ts`). The task of `swarm run` makes no claim. */
   task: [
     // A replica has started on the copy. On an outdated copy, that happens only if the task was assigned before it became
     // outdated.
@@ -27,7 +27,8 @@ export const TRANSITIONS = {
     [["in-use", "unclaimed", "none"], ["left-behind"]],
     // The task that claimed it has never run.
     [["in-use"], ["unclaimed", "none"]],
-    // A replica has returned to older files in the volume of its image.
+    // A replica has returned to a copy of a volume that its image declares, after it had run elsewhere. So the files are
+    // older than its last writes. The copy is `restored` instead of `gone-back` while it awaits a comparison with the disks.
     ["any", ["gone-back", "restored"]],
     // A task has recreated a deleted image volume.
     [["deleted"], ["refilled"]],
@@ -40,15 +41,16 @@ export const TRANSITIONS = {
     // The disk of the copy in use went back to a snapshot, and the copy that it had superseded is newer. They change places.
     [["superseded"], ["in-use"]],
     [["in-use"], ["left-behind"]],
-    // It was never filled, or has been created anew after its service was removed.
+    // The claims protect no data: the volume is remote, or empty and never used, or has been created anew after its
+    // service was removed.
     [["left-behind", "in-use"], ["unclaimed"]],
-    // It is gone, and no service needs it.
+    // The volume is gone, and no service needs it.
     ["any", ["none"]],
-    // It is gone, and a service needs it. It is `missing` if its disk was rolled back, or a superseded copy has earlier
-    // data.
+    // The volume is gone, and a service needs it. It is `missing` instead of `deleted` if the data may still be on another
+    // node: its disk is known to have been rolled back, or a superseded copy shows that it may have been, to before a move.
     [["confirmed", "refilled"], ["deleted"]],
     [["confirmed", "refilled", "deleted", "gone-back"], ["missing"]],
-    // It has files again.
+    // A deleted volume has files again.
     [["confirmed", "deleted"], ["refilled"]],
     // The generation on its disk (a counter that rises with each start) has fallen, or a `missing` copy has files
     // again.
@@ -62,10 +64,14 @@ export const TRANSITIONS = {
       ["confirmed", "unconfirmed", "restored", "gone-back", "refilled", "deleted", "missing"],
     ],
   ],
-  /** All managers have started, or the swarm's state was restored. */
+  /**
+   * The records may be older than the disks: the swarm's state was restored from a backup, or all managers have restarted,
+   * so that none knows whether the state is the latest.
+   */
   doubt: [
     ["any", ["unconfirmed", "restored"]],
-    // The state is restored while a comparison is pending, and the copy was found after that comparison began.
+    // A restore marks every copy as rolled back. A copy that a node first listed during a pending comparison is already
+    // part of that comparison, so it becomes `gone-back` instead of `restored`, or `missing` if its data is gone.
     [
       ["confirmed", "refilled", "deleted"],
       ["gone-back", "missing"],
@@ -80,7 +86,7 @@ export const TRANSITIONS = {
     // A replica gets the copy with its latest start on any disk, and leaves the other copies that it has used since the
     // state was saved.
     ["any", ["in-use", "left-behind"]],
-    // It may have newer data than the records know, so it must not be pruned.
+    // A superseded copy that no replica can claim may have newer data than the records know, so it must not be pruned.
     [["superseded"], ["unclaimed"]],
   ],
   /**
@@ -95,7 +101,8 @@ export const TRANSITIONS = {
     // The filled target gets the claims of the source.
     [["incoming"], ["in-use", "left-behind", "unclaimed"]],
     [["in-use", "left-behind", "unclaimed"], ["superseded"]],
-    // The target is trusted, and the source's loss no longer matters.
+    // The filled target is `confirmed`. A loss of data that was recorded for the source is cleared, because no replica
+    // uses the source now. A recorded rollback stays, so a `missing` source becomes `gone-back`.
     ["any", ["confirmed"]],
     [["missing"], ["gone-back"]],
     // A volume on a device is not copied. The replica leaves it, and claims that of the target.

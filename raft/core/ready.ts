@@ -66,7 +66,7 @@ export class ReadyMaker {
     const messages = this.#async ? this.#asyncMessages(work) : this.#simpleMessages(work);
     const { readStates: reads, failedReads, fetches } = s;
     this.#accept(work);
-    // With `...work` first, Node.js 20 would create new hidden classes for every Ready.
+    // With `...work` first, V8 can create new hidden classes for every Ready.
     return { messages, reads, failedReads, fetches, ...work };
   }
 
