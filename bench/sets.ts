@@ -48,46 +48,46 @@ async function secondsOf(run: Promise<unknown>, { clock }: BenchModules): Promis
   return (clock.monotonic() - began) / 1_000;
 }
 
-/** The bytes that the keeper has written to its backup directory, and has received. */
-async function countersOf(keeper: Machine): Promise<readonly number[]> {
+/** The bytes that the backup node has written to its backup directory, and has received. */
+async function countersOf(backupNode: Machine): Promise<readonly number[]> {
   const written = `sync -f ${BACKUPS}; cat /sys/dev/block/$(mountpoint -d ${BACKUPS})/stat | awk '{ printf "%.0f\\n", $7 * 512 }'`;
   const received = `awk '/:/ && !/lo:/ { sum += $2 } END { printf "%.0f\\n", sum }' /proc/net/dev`;
-  return (await keeper.run(`${written}; ${received}`)).split("\n").map(Number);
+  return (await backupNode.run(`${written}; ${received}`)).split("\n").map(Number);
 }
 
 /** Installs a restic that notes how many bytes it has read and written. Its repository is a directory, so it writes what it would send. */
-async function setOffsite(keeper: Machine): Promise<void> {
-  await keeper.copy([RESTIC], "/opt");
+async function setOffsite(backupNode: Machine): Promise<void> {
+  await backupNode.copy([RESTIC], "/opt");
   const counting = `#!/bin/sh\n/opt/restic "$@"; status=$?\ncat /proc/$$/io >>${RESTIC_IO}\nexit $status\n`;
-  fs.writeFileSync(keeper.file("/usr/local/bin/restic"), counting, { mode: 0o755 });
-  await keeper.run(
+  fs.writeFileSync(backupNode.file("/usr/local/bin/restic"), counting, { mode: 0o755 });
+  await backupNode.run(
     `echo bench >password && swarm backup offsite set ${REPOSITORY} --password-file password`,
   );
 }
 
 /** The bytes that restic has read and written so far, and the size of the repository. */
-async function offsiteCountersOf(keeper: Machine): Promise<readonly number[]> {
+async function offsiteCountersOf(backupNode: Machine): Promise<readonly number[]> {
   const sum = `awk '{ sum[$1] += $2 } END { printf "%.0f\\n%.0f\\n", sum["rchar:"], sum["wchar:"] }' ${RESTIC_IO}`;
-  return (await keeper.run(`${sum}; du -sb ${REPOSITORY} | cut -f1`)).split("\n").map(Number);
+  return (await backupNode.run(`${sum}; du -sb ${REPOSITORY} | cut -f1`)).split("\n").map(Number);
 }
 
 /** What the copies cost that follow each `change`, in percent of `bytes`. */
 async function measureOffsite(
-  keeper: Machine,
+  backupNode: Machine,
   count: number,
   change: (round: number) => Promise<unknown>,
   bytes: number,
 ): Promise<readonly CaseResult[]> {
-  await setOffsite(keeper);
+  await setOffsite(backupNode);
   const rounds: (readonly number[])[] = [];
   for (let round = 0; round < count; round++) {
     await change(round);
-    const before = await offsiteCountersOf(keeper);
-    await keeper.run("swarm backup create files && swarm backup offsite copy");
-    const after = await offsiteCountersOf(keeper);
+    const before = await offsiteCountersOf(backupNode);
+    await backupNode.run("swarm backup create files && swarm backup offsite copy");
+    const after = await offsiteCountersOf(backupNode);
     rounds.push(after.map((total, at) => (100 * (total - (before[at] ?? 0))) / bytes));
   }
-  await keeper.run("swarm backup offsite rm");
+  await backupNode.run("swarm backup offsite rm");
   return ["read", "sent", "stored"].map((name, at) => {
     const ours = rounds.map((round) => round[at] ?? 0);
     return resultOf({ case: `files/offsite-${name}`, unit: "%", better: "lower", ours });

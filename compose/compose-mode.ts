@@ -57,7 +57,7 @@ export function keepsToOneMachine({ Labels }: ServiceSpec): boolean {
  * Compose never ends an unhealthy container, but a swarm does. So the health check gets a start period of at least the
  * default deadline of an update: until then, failed checks do not count before the first success.
  */
-function withPatience(container: ServiceSpec): ServiceSpec {
+function withStartPeriod(container: ServiceSpec): ServiceSpec {
   const { Healthcheck: check = {} } = container.TaskTemplate.ContainerSpec ?? {};
   if (check.Test?.[0] === "NONE") return container;
   const StartPeriod = Math.max(check.StartPeriod ?? 0, DEFAULTS.updateDeadlineMs * NS_PER_MS);
@@ -121,6 +121,6 @@ export function withComposeDefaults(
     const Labels = { ...own, ...spec.Labels, [COMPOSE_LABEL]: "true" };
     if (!spec.Mode?.Replicated && !spec.Mode?.Global) return { ...spec, Labels };
     const updated = withUpdateDefaults({ ...spec, Labels });
-    return isProcess(spec) ? updated : withPatience(updated);
+    return isProcess(spec) ? updated : withStartPeriod(updated);
   });
 }

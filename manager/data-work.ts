@@ -75,12 +75,12 @@ function afterLeaderChange(ask: AccessRequest): string {
 }
 
 async function sendInventory(
-  { images, volumes, unasked }: Inventory,
+  { images, volumes, skippedNodes }: Inventory,
   client: Client,
 ): Promise<void> {
   const send = (fields: Partial<Inventory>): Promise<void> =>
     client.send({ kind: "inventory", inventory: make("Inventory", fields) });
-  await send({ unasked, hasRecords: true });
+  await send({ skippedNodes, hasRecords: true });
   for (let at = 0; at < Math.max(images.length, volumes.length); at += LISTED_AT_ONCE) {
     const end = at + LISTED_AT_ONCE;
     await send({ images: images.slice(at, end), volumes: volumes.slice(at, end) });

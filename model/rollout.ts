@@ -364,9 +364,9 @@ class Reading {
       return failed(`${bad.length} of ${total} tasks failed and are not restarted${why}`);
     if (!mayComplete(spec)) return success;
     if (!isServer(spec)) return { ...success, done: total, isComplete: done === 0 };
-    const entrance = spec?.https?.sites.length ? "a site" : "a published port";
+    const exposure = spec?.https?.sites.length ? "a site" : "a published port";
     return failed(
-      `it has ${entrance}, but has exited with 0. Start it again: swarm restart ${nameOf(this.service)}`,
+      `it has ${exposure}, but has exited with 0. Start it again: swarm restart ${nameOf(this.service)}`,
     );
   }
 

@@ -1770,7 +1770,7 @@ export const descriptor = JSON.parse(`{
          "type": "int64",
          "id": 2
         },
-        "savers": {
+        "savedWith": {
          "rule": "repeated",
          "type": "string",
          "id": 3
@@ -11960,7 +11960,7 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
-      "UnaskedNode": {
+      "SkippedNode": {
        "fields": {
         "nodeId": {
          "type": "string",
@@ -11990,9 +11990,9 @@ export const descriptor = JSON.parse(`{
          "type": "NodeVolume",
          "id": 2
         },
-        "unasked": {
+        "skippedNodes": {
          "rule": "repeated",
-         "type": "UnaskedNode",
+         "type": "SkippedNode",
          "id": 3
         },
         "backups": {
@@ -13646,7 +13646,7 @@ export const descriptor = JSON.parse(`{
          "type": "NetworkFinding",
          "id": 1
         },
-        "well": {
+        "passed": {
          "rule": "repeated",
          "type": "string",
          "id": 2

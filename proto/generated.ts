@@ -1240,7 +1240,7 @@ export interface BackupCoverage {
   readonly swarmRule: VolumeBackup | null;
   readonly setAtMs: number;
   /** With `swarm_rule`: the names of the services whose sets have its volumes. */
-  readonly savers: readonly string[];
+  readonly savedWith: readonly string[];
   /** The volumes with files that only its images declare. */
   readonly imageVolumes: readonly string[];
   /** The volumes that nodes report to be on a file server or with a plugin. No schedule can save them. */
@@ -4637,7 +4637,7 @@ export interface StackRelease {
   readonly returnsTo: number;
 }
 
-/** Written by control. manager/volumes removes it once nothing is left of the stack. */
+/** Written by control. manager/stacks/forget-stacks.ts removes it once nothing is left of the stack. */
 export interface Stack {
   /** Its name. */
   readonly id: string;
@@ -4824,7 +4824,7 @@ export interface ListVolumesWork {
   readonly recorded: boolean;
   /** In a user's request: only the recorded copies of the volumes that have a VolumeTrouble, with recent sizes. */
   readonly troubled: boolean;
-  /** In a user's request: if records cannot be read, answers with what is known, and says so in `unasked`. */
+  /** In a user's request: if records cannot be read, answers with what is known, and says so in `skipped_nodes`. */
   readonly partial: boolean;
 }
 
@@ -5215,7 +5215,7 @@ export type SwarmWork = {
 } & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind: "backUpService"; readonly backUpService: BackUpServiceWork } | { readonly kind: "restoreService"; readonly restoreService: RestoreServiceWork } | { readonly kind: "setOffsite"; readonly setOffsite: SetOffsiteWork } | { readonly kind: "copyOffsite"; readonly copyOffsite: CopyOffsiteWork } | { readonly kind: "drillService"; readonly drillService: DrillServiceWork } | { readonly kind: "readFiles"; readonly readFiles: SetFilesWork } | { readonly kind: "restoreFiles"; readonly restoreFiles: SetFilesWork } | { readonly kind: "fillVolume"; readonly fillVolume: UserVolumeWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind: "restoreImages"; readonly restoreImages: RestoreImagesWork } | { readonly kind: "planRestore"; readonly planRestore: RestoreDataWork } | { readonly kind: "restoreData"; readonly restoreData: RestoreDataWork } | { readonly kind: "backUpStack"; readonly backUpStack: BackUpStackWork } | { readonly kind?: undefined });
 
 /** A node that has not answered. */
-export interface UnaskedNode {
+export interface SkippedNode {
   readonly nodeId: string;
   readonly reason: string;
 }
@@ -5223,7 +5223,7 @@ export interface UnaskedNode {
 export interface Inventory {
   readonly images: readonly NodeImage[];
   readonly volumes: readonly NodeVolume[];
-  readonly unasked: readonly UnaskedNode[];
+  readonly skippedNodes: readonly SkippedNode[];
   readonly backups: readonly StoredBackup[];
   /** In a node's list of backups: whether its swarmd has a `--backup-dir`. */
   readonly hasBackupDir: boolean;
@@ -5904,7 +5904,7 @@ export interface PeerProbe {
 export interface NetworkReport {
   readonly findings: readonly NetworkFinding[];
   /** The checks that passed. */
-  readonly well: readonly string[];
+  readonly passed: readonly string[];
   /** A bounded selection of the other nodes. */
   readonly peers: readonly PeerProbe[];
 }
@@ -7023,7 +7023,7 @@ export interface Messages {
   SetFilesWork: SetFilesWork;
   DrillServiceWork: DrillServiceWork;
   SwarmWork: SwarmWork;
-  UnaskedNode: UnaskedNode;
+  SkippedNode: SkippedNode;
   Inventory: Inventory;
   WorkProgress: WorkProgress;
   ObtainImageRequest: ObtainImageRequest;

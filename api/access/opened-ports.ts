@@ -44,30 +44,30 @@ export function openedPorts(
         const firewall = description?.networking?.firewall;
         return !firewall || mayClosePort(firewall, number, protocol);
       });
-      const doubted = unsure.length - closed.length;
-      return { port, protocol, isHostMode, count: all.length, closed, doubted };
+      const maybeClosed = unsure.length - closed.length;
+      return { port, protocol, isHostMode, count: all.length, closed, maybeClosed };
     });
   const alike = groupBy(
     judged.filter(({ count }) => count > 0),
-    ({ port, protocol, isHostMode, closed, doubted }) =>
+    ({ port, protocol, isHostMode, closed, maybeClosed }) =>
       [
         port.publishedPort === 0,
         protocol,
         isHostMode,
-        doubted,
+        maybeClosed,
         ...closed.map(({ id }) => id),
       ].join(),
   );
   return [...alike.values()].map((group) => {
-    const { port, protocol, isHostMode, count, closed, doubted } = group[0]!;
+    const { port, protocol, isHostMode, count, closed, maybeClosed } = group[0]!;
     const numbers = group.map((one) => one.port.publishedPort || one.port.targetPort);
     const names = portRanges(numbers, protocol);
     const isChosen = port.publishedPort === 0;
     const subject = `${isChosen ? "the port that is chosen for" : "port"} ${names.join(", ")}`;
     const open = count - closed.length;
     const machines = `${count} machine${count === 1 ? "" : "s"}`;
-    const upTo = doubted > 0 || (isHostMode && open > 1) ? "up to " : "";
-    const doubt = doubted > 0 ? ` (a firewall may close it on ${doubted})` : "";
+    const upTo = maybeClosed > 0 || (isHostMode && open > 1) ? "up to " : "";
+    const doubt = maybeClosed > 0 ? ` (a firewall may close it on ${maybeClosed})` : "";
     if (closed.length === 0)
       return { text: `${subject} is opened on ${upTo}${machines}${doubt}`, isClosed: false };
     const advice = openingAdvice(closed, isChosen ? [`PORT/${protocol}`] : names);

@@ -104,7 +104,7 @@ async function chosenSet(request: ApiRequest, id: string, body: SetChoice): Prom
     const [stack] = stackName ? (await readRecords(request, stackName)).stacks : [];
     const isOwn = service && set && namesOf(service, stack).includes(set.service);
     if (
-      !(set && (isOwn || backups?.savers.includes(set.service))) ||
+      !(set && (isOwn || backups?.savedWith.includes(set.service))) ||
       Number(set.slot) === 0 ||
       body.At !== "" ||
       (isOwn && body.Slot > 0 && body.Slot !== Number(set.slot))

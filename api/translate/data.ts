@@ -172,6 +172,6 @@ export function movesPlanJson(plan: MovesPlan): Json.MovesPlan {
 
 export function skippedJson(parts: readonly Inventory[]): readonly Json.SkippedNode[] {
   return parts
-    .flatMap(({ unasked }) => unasked)
+    .flatMap(({ skippedNodes }) => skippedNodes)
     .map(({ nodeId, reason }) => ({ NodeID: nodeId, Reason: reason, IsOlder: false }));
 }

@@ -11,7 +11,7 @@ const LEVELS = new Names<FindingLevel>("Level", {
   mended: FindingLevel.MENDED,
 });
 
-export function networkReportJson({ findings, well, peers }: NetworkReport): Skep.NetworkReport {
+export function networkReportJson({ findings, passed, peers }: NetworkReport): Skep.NetworkReport {
   return {
     Findings: findings.map(({ level, cause, evidence, next }): Finding => ({
       Level: LEVELS.word(level) as Finding["Level"],
@@ -20,7 +20,7 @@ export function networkReportJson({ findings, well, peers }: NetworkReport): Ske
       Evidence: evidence,
       Next: some(next),
     })),
-    Passed: well,
+    Passed: passed,
     Peers: peers.map((peer) => ({
       NodeID: peer.nodeId,
       Network: peer.network,

@@ -82,7 +82,7 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
     TimeZone: some(coverage.swarmRule?.timeZone ?? ""),
     IsDefault: coverage.isDefault || undefined,
     FirstDueAt: coverage.firstDueAtMs === 0 ? undefined : timeText(coverage.firstDueAtMs),
-    SavedWith: some(coverage.savers),
+    SavedWith: some(coverage.savedWith),
     ImageVolumes: some(coverage.imageVolumes),
     RemoteVolumes: some(coverage.remoteVolumes),
     DisposableVolumes: some(coverage.disposableVolumes),
@@ -226,7 +226,8 @@ export function serviceJson(
   coverage: BackupCoverage | null = null,
 ): Docker.Service {
   const spec = scaledSpec(service);
-  const makesSets = spec?.volumeBackup || coverage?.savers.includes(spec?.annotations?.name ?? "");
+  const makesSets =
+    spec?.volumeBackup || coverage?.savedWith.includes(spec?.annotations?.name ?? "");
   const setAtMs = makesSets ? (coverage?.setAtMs ?? service.backupScheduleSetAtMs) : 0;
   return {
     ID: service.id,

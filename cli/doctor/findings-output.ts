@@ -14,7 +14,7 @@ const EXIT: Readonly<Record<Problem["Level"], number>> = {
 /** One line for each finding, unless `beforeNext` begins another, and one for what is fine. */
 export function findingsText(
   findings: readonly Problem[],
-  well: readonly string[],
+  passed: readonly string[],
   isColoured = false,
   beforeNext = " ",
 ): string {
@@ -28,7 +28,7 @@ export function findingsText(
     const advice = Next === "" ? "" : `${end}${beforeNext}Next: ${printable(Next)}`;
     return `${shown(Level)}  ${printable(Evidence ? `${Cause}: ${Evidence}` : Cause)}${advice}\n`;
   });
-  return lines.join("") + (well.length === 0 ? "" : `${shown("ok")}  ${well.join(", ")}\n`);
+  return lines.join("") + (passed.length === 0 ? "" : `${shown("ok")}  ${passed.join(", ")}\n`);
 }
 
 /** One line for each thing that was not checked. */

@@ -5,7 +5,7 @@ export interface NodeDiagnosis {
   readonly nodeId: string;
   readonly name: string;
   readonly findings: readonly Problem[];
-  readonly well: readonly string[];
+  readonly passed: readonly string[];
   readonly peers: readonly PeerProbe[];
 }
 
@@ -14,7 +14,7 @@ export type Examinee = Pick<NodeDiagnosis, "nodeId" | "name">;
 /** The diagnosis of a node that does not respond. */
 export function lost(who: Examinee, Cause: string, Evidence: string): NodeDiagnosis {
   const Next = `swarm node inspect --pretty ${shellWord(who.name)}`;
-  return { ...who, findings: [{ Level: "warning", Cause, Evidence, Next }], well: [], peers: [] };
+  return { ...who, findings: [{ Level: "warning", Cause, Evidence, Next }], passed: [], peers: [] };
 }
 
 /**
@@ -37,5 +37,5 @@ export function diagnosisOf(
       Next: isLocal ? named(Next) : `on ${who.name}: ${Next}`,
     };
   });
-  return { ...who, findings, well: Passed, peers: Peers };
+  return { ...who, findings, passed: Passed, peers: Peers };
 }

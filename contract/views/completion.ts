@@ -8,7 +8,7 @@ export function completedOf({ Spec, ServiceStatus }: Service): number {
 }
 
 /** What shows that the service is meant to keep running: "a site" or "a published port". */
-export function entranceOf({ Labels, EndpointSpec }: ServiceSpec): string | undefined {
+export function exposureOf({ Labels, EndpointSpec }: ServiceSpec): string | undefined {
   if (Labels?.["skep.https"]) return "a site";
   return EndpointSpec?.Ports?.length ? "a published port" : undefined;
 }

@@ -23,7 +23,7 @@ import {
   type StoredBackup,
   type StoredBackupWork,
   type Team,
-  type UnaskedNode,
+  type SkippedNode,
 } from "../../proto/generated.ts";
 import { type Client, warn } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
@@ -52,7 +52,7 @@ export interface Catalog {
   /** A backup appears once for each node that stores it. */
   readonly backups: readonly StoredBackup[];
   readonly backupNodes: readonly BackupNode[];
-  readonly unasked: readonly UnaskedNode[];
+  readonly skippedNodes: readonly SkippedNode[];
 }
 
 /** A hint for a team member whose backup was not found. It does not reveal whether such a backup exists. */
@@ -76,8 +76,8 @@ export async function listNode(
   const { nodes, clock, team } = modules;
   const nodeId = node.id;
   const hostname = hostnameOf(node);
-  const unasked = (reason: string): Partial<Catalog> => ({ unasked: [{ nodeId, reason }] });
-  if (node.status?.state !== NodeState.READY) return unasked(`node ${hostname} is not ready`);
+  const skip = (reason: string): Partial<Catalog> => ({ skippedNodes: [{ nodeId, reason }] });
+  if (node.status?.state !== NodeState.READY) return skip(`node ${hostname} is not ready`);
   using limit = deadline(clock, LIST_WAIT_MS, signal);
   const backups: StoredBackup[] = [];
   let hasBackupDir = false;
@@ -89,11 +89,11 @@ export async function listNode(
       for (const backup of output.inventory.backups)
         if (parseBackupId(backup.id)) backups.push({ ...backup, nodeId, hostname });
       if (backups.length > NODE_BACKUPS_MAX)
-        return unasked(`node ${hostname} has more than ${NODE_BACKUPS_MAX} backups`);
+        return skip(`node ${hostname} has more than ${NODE_BACKUPS_MAX} backups`);
     }
   } catch (error) {
     if (signal.aborted || !isSwarmError(error)) throw error;
-    return unasked(limit.signal.aborted ? `node ${hostname}: ${error.message}` : error.message);
+    return skip(limit.signal.aborted ? `node ${hostname}: ${error.message}` : error.message);
   }
   await noteMarks(backups, modules, signal);
   const visible = backups.filter(({ teamId }) => !team || teamId === team.id);
@@ -104,7 +104,7 @@ function joined(parts: readonly Partial<Catalog>[]): Catalog {
   return {
     backups: parts.flatMap(({ backups = [] }) => backups),
     backupNodes: parts.flatMap(({ backupNodes = [] }) => backupNodes),
-    unasked: parts.flatMap(({ unasked = [] }) => unasked),
+    skippedNodes: parts.flatMap(({ skippedNodes = [] }) => skippedNodes),
   };
 }
 
@@ -144,7 +144,7 @@ async function listOffsite(
     // A damaged snapshot may have an intact duplicate. Readers take the first, so the intact one comes first.
     return copies.toSorted((a, b) => Number(a.isDamaged) - Number(b.isDamaged));
   };
-  const unaskedFor = (error: unknown, what: string): readonly UnaskedNode[] => {
+  const skippedFor = (error: unknown, what: string): readonly SkippedNode[] => {
     if (signal.aborted || !isSwarmError(error)) throw error;
     // Restic's messages name the repository, which only admins may know.
     const reason = `${what} cannot be read${team ? "" : `: ${error.message}`}`;
@@ -156,12 +156,12 @@ async function listOffsite(
       async (error: unknown) => {
         if (limit.signal.aborted) throw error;
         // One snapshot that restic cannot load must not hide the others.
-        const unasked = unaskedFor(error, "a part of the off-site repository");
-        return { backups: await list(false), unasked };
+        const skippedNodes = skippedFor(error, "a part of the off-site repository");
+        return { backups: await list(false), skippedNodes };
       },
     );
   } catch (error) {
-    return { unasked: unaskedFor(error, "the off-site repository") };
+    return { skippedNodes: skippedFor(error, "the off-site repository") };
   }
 }
 
@@ -224,7 +224,7 @@ export async function listBackups(
   modules: DataModules,
   client: Client,
 ): Promise<void> {
-  const { backups, unasked } = await findBackups(modules, "", client.signal);
+  const { backups, skippedNodes } = await findBackups(modules, "", client.signal);
   const found = backups.filter(({ isDamaged }) => !isDamaged);
   const isMeant = ({ id }: StoredBackup): boolean =>
     volume === "" || parseBackupId(id)?.volume === volume;
@@ -246,7 +246,7 @@ export async function listBackups(
     }));
   await client.send({
     kind: "inventory",
-    inventory: make("Inventory", { unasked: [...unasked, ...damaged] }),
+    inventory: make("Inventory", { skippedNodes: [...skippedNodes, ...damaged] }),
   });
   for (let at = 0; at < wanted.length; at += LISTED_AT_ONCE) {
     const backups = wanted.slice(at, at + LISTED_AT_ONCE);
@@ -260,18 +260,18 @@ async function filesOf(
   { signal }: Client,
 ): Promise<{
   readonly files: readonly [StoredBackup, ...StoredBackup[]];
-  readonly silent: readonly UnaskedNode[];
+  readonly silent: readonly SkippedNode[];
 }> {
   const name = parseBackupId(id) ?? parseSetId(id);
   if (!name) throw invalid(`"${id}" is not the ID of a backup. Next: swarm backup ls`);
   const only = node === "" || node === OFFSITE ? node : modules.store.view.node.resolve(node).id;
   const isMeant = ({ nodeId }: { readonly nodeId: string }): boolean =>
     only === "" || nodeId === only;
-  const { backups, unasked } = await findBackups(modules, name.service, signal);
+  const { backups, skippedNodes } = await findBackups(modules, name.service, signal);
   const [first, ...others] = backups.filter(
     (backup) => [backup.id, setOf(backup)].includes(id) && isMeant(backup),
   );
-  const silent = unasked.filter(isMeant);
+  const silent = skippedNodes.filter(isMeant);
   if (first) return { files: [first, ...others], silent };
   const but = silent[0] ? `, but ${silent[0].reason}` : "";
   const text = `no backup ${id} was found${but}${hiddenFrom(modules.team)}. Next: swarm backup ls`;
@@ -340,6 +340,6 @@ export async function removeBackup(
       nodeId: OFFSITE,
       reason: `its off-site copy has not reached the minimum age. To delete it, add --node ${OFFSITE}`,
     });
-  const inventory = make("Inventory", { unasked: [...silent, ...kept] });
+  const inventory = make("Inventory", { skippedNodes: [...silent, ...kept] });
   await client.send({ kind: "inventory", inventory });
 }

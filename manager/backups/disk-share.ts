@@ -137,8 +137,8 @@ export async function makeRoomInShare(
   { mayEvict = true }: { readonly mayEvict?: boolean } = {},
 ): Promise<string> {
   const { store, nodes, clock, log } = modules;
-  const { backups: stored, unasked = [] } = await listNode(modules, node, "", signal);
-  if (!stored) throw new SwarmError("unavailable", unasked[0]?.reason ?? "");
+  const { backups: stored, skippedNodes = [] } = await listNode(modules, node, "", signal);
+  if (!stored) throw new SwarmError("unavailable", skippedNodes[0]?.reason ?? "");
   const own = stored.filter(({ isUnasked }) => isUnasked);
   const growth = growthOf(set, stored);
   const fitsWithout = (gone: readonly StoredBackup[]): Promise<boolean> => {

@@ -76,7 +76,7 @@ class Drill {
     const catalog = {
       ...found,
       backups: found.backups.filter(isOnNode),
-      unasked: found.unasked.filter(isOnNode),
+      skippedNodes: found.skippedNodes.filter(isOnNode),
     };
     const offsite = found.backups.filter((one) => !isOnNode(one) && !one.isDamaged);
     const passedSets: string[] = [];
@@ -135,7 +135,7 @@ class Drill {
   #latestFiles(
     own: ReplicaVolumes,
     volumes: readonly string[],
-    { backups, unasked: [silent] }: Catalog,
+    { backups, skippedNodes: [silent] }: Catalog,
   ): readonly StoredBackup[] {
     const { view } = this.#modules.store;
     const all = newestFirst(completeAmong(backups), this.#modules.clock.now());

@@ -77,7 +77,7 @@ export async function findCopy(
   const { name = "", runtime = "" } = volume ?? {};
   if (name === "") throw invalid("name a volume");
   const query = { name, node, withSizes, sizesWaitMs: MEASURE_MS_MAX };
-  const { volumes, unasked } = await listVolumes(modules, query, signal);
+  const { volumes, skippedNodes } = await listVolumes(modules, query, signal);
   const { view } = modules.store;
   const runtimes = runtime === "" ? RUNTIMES : [runtime];
   const nodeId = node === "" ? "" : view.node.resolve(node).id;
@@ -91,7 +91,7 @@ export async function findCopy(
   // A node that has never connected has run no task, so the search need not wait for it.
   const matters = (id: string): boolean =>
     id === nodeId || !view.node.get(id) || hasRegistered(view.node.get(id));
-  const silent = unasked.find((one) =>
+  const silent = skippedNodes.find((one) =>
     recorded ? one.nodeId === recorded.nodeId : matters(one.nodeId),
   );
   if (recorded && !view.node.get(recorded.nodeId)) throw unreachable(recorded, "it was removed");

@@ -18,10 +18,12 @@ export async function underAllNames(
   const names = namesOf(service, store.view.stack.get(labelOf(service.spec, STACK_LABEL)));
   const catalogs: Catalog[] = [];
   for (const name of names) catalogs.push(await read(name));
-  const unasked = new Map(catalogs.flatMap((one) => one.unasked).map((one) => [one.nodeId, one]));
+  const skippedNodes = new Map(
+    catalogs.flatMap((one) => one.skippedNodes).map((one) => [one.nodeId, one]),
+  );
   return {
     backups: catalogs.flatMap(({ backups }) => backups),
     backupNodes: catalogs[0]?.backupNodes ?? [],
-    unasked: [...unasked.values()],
+    skippedNodes: [...skippedNodes.values()],
   };
 }

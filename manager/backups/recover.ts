@@ -66,13 +66,13 @@ class Recovery {
 
   constructor(
     request: RecoveryOperation,
-    { backups, unasked }: Catalog,
+    { backups, skippedNodes }: Catalog,
     modules: DataModules,
     client: Client,
   ) {
     this.#request = request;
     this.#backups = completeAmong(backups);
-    this.#offsiteError = unasked.find(({ nodeId }) => nodeId === OFFSITE)?.reason;
+    this.#offsiteError = skippedNodes.find(({ nodeId }) => nodeId === OFFSITE)?.reason;
     this.#modules = modules;
     this.#client = client;
   }
@@ -312,7 +312,7 @@ export async function recoverNode(
   const isRestoring = [...store.view.offsite.all()].some((one) => one.isRestoring);
   const waitMs = isRestoring ? OFFSITE_WAIT_MS : undefined;
   const catalog = await findBackups(modules, "", client.signal, waitMs);
-  for (const { nodeId, reason } of catalog.unasked)
+  for (const { nodeId, reason } of catalog.skippedNodes)
     if (nodeId !== lostId) warn(client, `There may be newer backups, but ${reason}.`);
   const recovery = new Recovery(request, catalog, modules, client);
   const failures: string[] = [];
@@ -325,7 +325,9 @@ export async function recoverNode(
   if (failures.length === 0) return;
   const text = `not all volumes of node ${subject} are back:\n${failures.map((one) => `  ${one}\n`).join("")}"swarm backup ls" lists the backups. To try again: swarm backup recover ${shellWord(subject)}`;
   // Suggest starting empty only if every node and the repository answered, so that there certainly is no backup.
-  const volumes = catalog.unasked.every(({ nodeId }) => nodeId === lostId) ? recovery.unsaved : [];
+  const volumes = catalog.skippedNodes.every(({ nodeId }) => nodeId === lostId)
+    ? recovery.unsaved
+    : [];
   const giveUp = emptyStartAdvice({ node: subject, volumes, directories: [] });
   const rest = `\nOnly its machine has the data of ${namesText(volumes)}. ${giveUp}`;
   throw failedPrecondition(volumes.length > 0 ? text + rest : text);

@@ -66,10 +66,10 @@ export async function relocateFrom(
   const isDone = ![...store.view.dataOperation.all()].some(
     ({ backup, phase }) => backup && phase === Phase.RUNNING,
   );
-  const { backups, unasked = [] } = await listNode(modules, node, "", signal);
+  const { backups, skippedNodes = [] } = await listNode(modules, node, "", signal);
   if (!backups) {
     if (store.view.node.get(node.id)?.status?.state !== NodeState.READY) return false;
-    throw failedPrecondition(`its sets could not be listed: ${unasked[0]?.reason}`);
+    throw failedPrecondition(`its sets could not be listed: ${skippedNodes[0]?.reason}`);
   }
   // The oldest first, so that each incremental copy shares files with the one before it.
   const plain = backups.filter(isPlain).toSorted((a, b) => madeAtMs(a) - madeAtMs(b));

@@ -73,7 +73,8 @@ async function repairCopy(
 ): Promise<string> {
   const { store, log } = modules;
   const damaged = catalog.backups.find((one) => isCopyOf(copy, one));
-  if (!damaged) return catalog.unasked.find(({ nodeId }) => nodeId === copy.nodeId)?.reason ?? "";
+  if (!damaged)
+    return catalog.skippedNodes.find(({ nodeId }) => nodeId === copy.nodeId)?.reason ?? "";
   const set = { serviceId, files: [damaged] };
   // The node no longer marks this incremental backup as damaged, so the fault may have been transient. Read it to be sure.
   if (damaged.isIncremental && damaged.damage === "") {
@@ -100,7 +101,7 @@ async function repairCopy(
     failures.push(failure);
   }
   // Restic's messages name the repository, which only admins may know.
-  const silent = catalog.unasked.map(({ nodeId, reason }) =>
+  const silent = catalog.skippedNodes.map(({ nodeId, reason }) =>
     nodeId === OFFSITE ? "the off-site repository cannot be read" : reason,
   );
   const remove = `swarm backup rm --node ${shellWord(damaged.hostname)} ${shellWord(damaged.id)}`;

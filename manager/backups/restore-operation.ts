@@ -265,7 +265,7 @@ async function restOf(
   const open = volumes.filter((entry) => isUnfinished(entry) && !isReleased(entry, modules));
   const needsFiles = open.length > 0 && !isUndo;
   const catalog = needsFiles ? await findBackups(modules, "", attempt.signal) : undefined;
-  for (const { reason } of catalog?.unasked ?? [])
+  for (const { reason } of catalog?.skippedNodes ?? [])
     warn(attempt, `There may be other backups, but ${reason}.`);
   const filesOf = (entry: RestoredVolume): readonly StoredBackup[] =>
     catalog?.backups.filter(({ id }) => id === entry.backupId) ?? [];

@@ -71,11 +71,11 @@ export async function restorableOf(
   const savesLive = [...view.volumeCopy.by("service", nameOf(service))].some((copy) =>
     liveCopyingServicesOf(view, copy).has(nameOf(service)),
   );
-  const { backups, unasked } =
+  const { backups, skippedNodes } =
     service.spec?.volumeBackup && !savesLive
       ? await underAllNames(modules, service, read)
       : await read("");
-  for (const { reason } of unasked) warn(client, `There may be other backups, but ${reason}.`);
+  for (const { reason } of skippedNodes) warn(client, `There may be other backups, but ${reason}.`);
   return newestFirst(completeAmong(backups), modules.clock.now());
 }
 

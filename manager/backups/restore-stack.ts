@@ -263,8 +263,8 @@ async function backupsOf(
   modules: DataModules,
   client: Client,
 ): Promise<readonly StoredBackup[]> {
-  const { backups, unasked } = await findBackups(modules, "", client.signal);
-  for (const { reason } of unasked) warn(client, `There may be other backups, but ${reason}.`);
+  const { backups, skippedNodes } = await findBackups(modules, "", client.signal);
+  for (const { reason } of skippedNodes) warn(client, `There may be other backups, but ${reason}.`);
   const { view } = modules.store;
   const stacks = stacksByService(view);
   const teams = new Set(

@@ -317,7 +317,7 @@ export class ScheduledSet {
   }
 
   #whyNot(): string {
-    const silent = this.#due.catalog.unasked.map(({ reason }) => reason);
+    const silent = this.#due.catalog.skippedNodes.map(({ reason }) => reason);
     return this.#refusals[0] ?? silent[0] ?? "the swarm has no other node";
   }
 }

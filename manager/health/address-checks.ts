@@ -49,7 +49,7 @@ export const ownAddresses: Check = (facts) => {
     }),
     ...listeners,
   ];
-  return { well: "", findings };
+  return { passed: "", findings };
 };
 
 /** Tells a node that reaches none of the other managers how to find them, in case they have moved. */
@@ -66,7 +66,7 @@ export const knownManagers: Check = (facts) => {
     Evidence: others.map(({ Addr }) => Addr).join(", "),
     Next: `if they have new addresses: swarm rejoin HOST:PORT${others.length > 1 ? "..." : ""}`,
   };
-  return { well: "", findings: [finding] };
+  return { passed: "", findings: [finding] };
 };
 
 /**
@@ -88,5 +88,5 @@ export const accessPort: Check = (facts) => {
       },
     ];
   });
-  return facts.managers && { well: "", findings };
+  return facts.managers && { passed: "", findings };
 };

@@ -295,7 +295,7 @@ export const backups: Check = (facts) => {
     return [...findingsOf(service, own, facts), ...halfRestored(service, [...own, ...ofStack])];
   });
   return {
-    well: "",
+    passed: "",
     findings: [
       ...ofServices,
       ...damageOfRemoved(facts),

@@ -61,7 +61,7 @@ export const writtenFiles: Check = ({ services = [], nodes = [], tasks = [] }) =
     };
     return [finding];
   });
-  return { well: "", findings };
+  return { passed: "", findings };
 };
 
 /**
@@ -89,5 +89,5 @@ export const setAsideFiles: Check = ({ services = [], nodes = [], tasks = [] }) 
     };
     return [finding];
   });
-  return { well: "", findings };
+  return { passed: "", findings };
 };

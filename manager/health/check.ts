@@ -6,7 +6,7 @@ import type { Facts } from "./facts.ts";
 /** Result of a check: a description of what is fine, and the problems found. */
 export interface Checked {
   /** Description of what is healthy; empty if not worth reporting. */
-  readonly well: string;
+  readonly passed: string;
   readonly findings: readonly KnownFinding[];
 }
 

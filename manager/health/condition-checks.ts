@@ -134,7 +134,7 @@ export const conditions: Check = (facts) => {
   );
   const checked = facts.nodes ? `${nodes.filter(reportsConditions).length} checked` : "this node";
   return {
-    well: `conditions (${checked})`,
+    passed: `conditions (${checked})`,
     findings: [...rateLimitFindings(nodes), ...findings],
   };
 };

@@ -101,7 +101,7 @@ function resultOf(
       Evidence: errorText(error),
       Next: "swarm doctor --bundle report.json, and report this as a bug",
     };
-    return { well: "", findings: [finding], failed: `${check.name} (the check has failed)` };
+    return { passed: "", findings: [finding], failed: `${check.name} (the check has failed)` };
   }
 }
 
@@ -117,9 +117,9 @@ export function diagnoseInFull(facts: Facts): Health {
     ...ofProbes.flatMap((check) => resultOf(check, facts) ?? []),
     ...ofStore
       .flatMap((check) => resultOf(check, facts) ?? [])
-      .map((result) => (isIncomplete ? { ...result, well: "" } : result)),
+      .map((result) => (isIncomplete ? { ...result, passed: "" } : result)),
   ];
-  const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
+  const Passed = results.flatMap(({ passed, findings }) => (findings.length === 0 && passed) || []);
   const StateBackups = (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
     Report?.StateBackup ? { ...Report.StateBackup, NodeID } : [],
   );

@@ -117,7 +117,7 @@ export const disasterLosses: Check = (facts) => {
   ];
   // A swarm without data is deployed again from its sources, so its images alone do not call for a repository.
   if (contents.IsSet ? losses.length === 0 : volumes.length + outside.length === 0)
-    return { well: "", findings: [] };
+    return { passed: "", findings: [] };
   const named = losses.slice(0, NAMED_MAX).map(({ text }) => text);
   const more = losses.length > NAMED_MAX ? `, and ${losses.length - NAMED_MAX} more` : "";
   // While the swarm has a backup schedule, `skep.backup.none` would also end the backups of the service's volumes, so
@@ -144,5 +144,5 @@ export const disasterLosses: Check = (facts) => {
       ? (losses.find(({ next }) => next)?.next ?? otherwise)
       : copyCommand(facts, contents),
   };
-  return { well: "", findings: [finding] };
+  return { passed: "", findings: [finding] };
 };

@@ -52,6 +52,6 @@ function findingsOf(service: Service, facts: Facts): readonly KnownFinding[] {
 
 /** Finds services whose backups have failed their restore drill, or have not been tested in time. */
 export const drills: Check = (facts) => ({
-  well: "",
+  passed: "",
   findings: (facts.services ?? []).flatMap((service) => findingsOf(service, facts)),
 });

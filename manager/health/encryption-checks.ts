@@ -92,8 +92,8 @@ export const encryption: Check = (facts) => {
   if (nodes.length < 2 || swarm.OverlayEncryption === undefined) return undefined;
   const cut = nodes.filter((node) => isCutOff(node, facts)).map((node) => cutOff(node, facts));
   if (swarm.OverlayEncryption === "off")
-    return { well: "overlay encryption (switched off)", findings: cut };
-  if (swarm.OverlayEncryption === "on") return { well: "", findings: cut };
+    return { passed: "overlay encryption (switched off)", findings: cut };
+  if (swarm.OverlayEncryption === "on") return { passed: "", findings: cut };
   const causes = plainCauses(facts);
   // No finding is dropped here: a node that is cut off is always among the causes.
   if (causes.length === 0) return undefined;
@@ -105,5 +105,5 @@ export const encryption: Check = (facts) => {
     Evidence: `${causes.map(([cause]) => cause).join("; ")}. ${OPT_OUT}`,
     Next: causes.map(([, cure]) => cure).join("; "),
   };
-  return { well: "", findings: [...cut, finding] };
+  return { passed: "", findings: [...cut, finding] };
 };

@@ -37,7 +37,7 @@ function findingOf(facts: Facts, nodeId: string, fault: LoopFault): KnownFinding
 
 /** Reports the control loops that keep failing on managers. Workers report theirs as node conditions. */
 export const faults: Check = (facts) => ({
-  well: "",
+  passed: "",
   findings: (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
     (Report?.Faults ?? []).map((fault) => findingOf(facts, NodeID, fault)),
   ),

@@ -71,11 +71,11 @@ export const membership: Check = (facts) => {
   if (state === "pending" && facts.host?.LostAddresses?.length) return undefined;
   const aloneNs = facts.host?.Disconnected ?? 0;
   if (state === "active" && !facts.swarm.ControlAvailable && aloneNs >= DISCONNECTED_NS_MIN)
-    return { well: "", findings: [disconnected(facts, aloneNs)] };
+    return { passed: "", findings: [disconnected(facts, aloneNs)] };
   const found = MEMBERSHIPS[state];
   const Evidence = error || `its state is "${state}"`;
   return {
-    well: state === "inactive" ? "this node is not in a swarm" : "membership",
+    passed: state === "inactive" ? "this node is not in a swarm" : "membership",
     findings: found ? [{ ...found, Subject: aboutSelf(facts), Evidence }] : [],
   };
 };
@@ -118,14 +118,14 @@ export const disks: Check = (facts) => {
       : [],
   );
   const ms = (host.Disk.SyncTime / NS_PER_MS).toPrecision(2);
-  const well = `disk (${formatBytes(host.Disk.FreeBytes)} free, writes durable in ${ms} ms)`;
-  return { well, findings: [...here, ...elsewhere] };
+  const passed = `disk (${formatBytes(host.Disk.FreeBytes)} free, writes durable in ${ms} ms)`;
+  return { passed, findings: [...here, ...elsewhere] };
 };
 
 /** Checks that the Docker Engine of this node answers. */
 export const dockerEngine: Check = (facts) => {
   const { Version = "", Required = false } = facts.host?.Engine ?? {};
-  if (Version !== "") return { well: `engine ${Version}`, findings: [] };
+  if (Version !== "") return { passed: `engine ${Version}`, findings: [] };
   // In a swarm, the node's conditions say more.
   if (!Required || facts.host?.Conditions?.some(({ Type }) => Type === "Runtime")) return undefined;
   // When the checks run for notifications, wait for the node's condition instead, which distinguishes a stopped engine
@@ -140,7 +140,7 @@ export const dockerEngine: Check = (facts) => {
       "it is down or hangs, so the containers of this node cannot be started, stopped or listed",
     Next: "systemctl status docker",
   };
-  return { well: "", findings: [finding] };
+  return { passed: "", findings: [finding] };
 };
 
 /** Checks that the Docker Engine of this node is in no swarm of its own. */
@@ -154,7 +154,7 @@ export const dockerSwarm: Check = (facts) => {
     Evidence: "both use the same ports and network names, so overlays and published ports fail",
     Next: "swarm migrate plan",
   };
-  return { well: "", findings: [finding] };
+  return { passed: "", findings: [finding] };
 };
 
 /** Checks that this node can move and back up volumes, once a service has some. A single node moves nothing. */
@@ -173,7 +173,7 @@ export const dataTools: Check = (facts) => {
     Evidence: `they cannot be ${dataToolsText(missing)}`,
     Next: installAdvice(host?.PackageManager ?? "", missing),
   };
-  return { well: "", findings: [finding] };
+  return { passed: "", findings: [finding] };
 };
 
 /**
@@ -181,7 +181,7 @@ export const dataTools: Check = (facts) => {
  * all reads, and has its own finding.
  */
 export const answers: Check = (facts) => ({
-  well: "",
+  passed: "",
   findings: Object.entries(isOutvoted(facts) ? {} : facts.failures).map(([what, Evidence]) => ({
     Code: "check-failed",
     Level: "warning",

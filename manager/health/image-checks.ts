@@ -75,5 +75,5 @@ export const images: Check = (facts) => {
     ]);
     return [...new Set(names)].flatMap((name) => findingsOf(service, name, kept, facts));
   });
-  return { well: "", findings };
+  return { passed: "", findings };
 };

@@ -78,10 +78,10 @@ function ofAnswering(what: string, managers: readonly Manager[]): string {
 
 /** Checks that a majority of the managers is up, and how many more may fail. */
 export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
-  if (swarm.CatchingUp) return { well: "", findings: [REPLAYING] };
+  if (swarm.CatchingUp) return { passed: "", findings: [REPLAYING] };
   if (!managers) return undefined;
   if (swarm.ControlAvailable && managers.length === 0)
-    return { well: "", findings: [NEVER_REACHED] };
+    return { passed: "", findings: [NEVER_REACHED] };
   const self = managers.find(({ NodeID }) => NodeID === swarm.NodeID);
   const own = self?.Report;
   // If its own report is late, this manager still runs, and its list of nodes shows whether it has a leader.
@@ -96,14 +96,14 @@ export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
   const Evidence = `${up} of ${total} managers ${up === 1 ? "is" : "are"} up, ${needed} needed`;
   // Do not report the quorum as fine if the next election may cut nodes off. That has its own finding.
   const losesNodes = voters.some((one) => cutOffFrom(one, nodes).length > 0);
-  const well = losesNodes || !own ? "" : `quorum (${Evidence}: ${spare} more may fail)`;
+  const passed = losesNodes || !own ? "" : `quorum (${Evidence}: ${spare} more may fail)`;
   const found = (
     Code: FindingCode,
     Level: KnownFinding["Level"],
     Cause: string,
     Next: string,
   ): Checked => ({
-    well,
+    passed,
     findings: [{ Code, Level, Subject: CLUSTER, Cause, Evidence, Next }],
   });
   const isLed = hasLeader || managers.some(({ Report }) => Report?.LeaderID);
@@ -125,7 +125,7 @@ export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
     const cause = "there is a leader, but too few managers answer this node";
     return found("quorum-at-risk", "warning", cause, LIST_MANAGERS);
   }
-  if (spare > 0 || total === 1) return { well, findings: [] };
+  if (spare > 0 || total === 1) return { passed, findings: [] };
   const cause = "one more manager failure loses quorum";
   const next =
     up < total
@@ -170,7 +170,7 @@ export const ports: Check = (facts) => {
     return [{ Code: "manager-unreachable", Level: "warning", Subject, ...seen }];
   });
   return {
-    well: "ports",
+    passed: "ports",
     findings: [...findings, ...cutsBetweenOthers(facts), ...cutsFromNodes(facts)],
   };
 };
@@ -282,7 +282,7 @@ export const state: Check = (facts) => {
   // A manager that lags agrees only about the past.
   const compared = managers.filter((one) => one.Report?.State && !lags(one, managers)).length;
   if (compared === 0 && findings.length === 0) return undefined;
-  return { well: findings.length === 0 ? `state (${compared} managers agree)` : "", findings };
+  return { passed: findings.length === 0 ? `state (${compared} managers agree)` : "", findings };
 };
 
 export const lag: Check = (facts) => {
@@ -303,7 +303,7 @@ export const lag: Check = (facts) => {
       Next: on(facts, Subject, SHOW_LOG),
     };
   });
-  return { well: ofAnswering("logs", facts.managers ?? []), findings };
+  return { passed: ofAnswering("logs", facts.managers ?? []), findings };
 };
 
 /** How far one manager's clock is ahead of another's; 0 if measurement errors can explain the difference. */
@@ -344,7 +344,7 @@ export const clocks: Check = (facts) => {
         Next: on(facts, Subject, SET_CLOCK),
       };
     });
-  return { well: skewed.length > 0 ? "" : ofAnswering("clocks", managers), findings };
+  return { passed: skewed.length > 0 ? "" : ofAnswering("clocks", managers), findings };
 };
 
 /**
@@ -399,5 +399,5 @@ export const versions: Check = (facts) => {
     }));
   const policy = managers.length > 0 ? unreliableDefault(facts) : [];
   const findings = [...policy, ...managers, ...others];
-  return { well: facts.nodes ? `versions (${own})` : "", findings };
+  return { passed: facts.nodes ? `versions (${own})` : "", findings };
 };

@@ -40,19 +40,19 @@ export const overlays: Check = (facts) => {
   const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
   // Nodes do not probe a node that is cut off because it cannot encrypt.
   const isCut = ready.some((node) => isCutOff(node, facts));
-  return { well: isInUse && !isCut && reported.length === 0 ? "overlays" : "", findings };
+  return { passed: isInUse && !isCut && reported.length === 0 ? "overlays" : "", findings };
 };
 
 /** Checks that networks have addresses left, and the pools subnets for new ones. */
 export const addresses: Check = ({ addressUsage }) =>
   addressUsage && {
-    well: `networks (${addressUsage.Networks.length})`,
+    passed: `networks (${addressUsage.Networks.length})`,
     findings: scarcities(addressUsage),
   };
 
 /** Finds services that lack a fixed address which their label requests. Clients may be configured with that address. */
 export const fixedAddresses: Check = ({ services = [] }) => ({
-  well: "",
+  passed: "",
   findings: services.flatMap(({ ID, Spec: { Name = "", Labels }, Endpoint }) => {
     const given = Endpoint?.VirtualIPs?.map(({ Addr = "" }) => Addr.split("/")[0]) ?? [];
     return entriesOf(Labels?.[FIXED_ADDRESSES_LABEL])

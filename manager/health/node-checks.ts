@@ -79,7 +79,7 @@ export const certificates: Check = (facts) => {
     nodes.filter(({ Status }) => Status.State === "ready").map((node) => [node.ID, node]),
   );
   const ofRoot = earlyRoot(facts);
-  if (ofRoot.length > 0) return { well: "certificates", findings: ofRoot };
+  if (ofRoot.length > 0) return { passed: "certificates", findings: ofRoot };
   const findings = times.flatMap(({ ID, Certificate }): KnownFinding[] => {
     const [begins, ends] = [Certificate.NotBefore, Certificate.NotAfter].map((time) =>
       Date.parse(time ?? ""),
@@ -103,7 +103,7 @@ export const certificates: Check = (facts) => {
       },
     ];
   });
-  return { well: "certificates", findings };
+  return { passed: "certificates", findings };
 };
 
 /** The data that replicas still need on the node. The data of global services belongs to the node, and does not count. */
@@ -257,5 +257,5 @@ export const nodesUp: Check = (facts) => {
       Evidence: `the network or the leader may be at fault (${someNames(held)})`,
       Next: "if those machines are off: swarm node evict --held",
     });
-  return { well: `nodes (${nodes.length})`, findings };
+  return { passed: `nodes (${nodes.length})`, findings };
 };

@@ -54,13 +54,16 @@ function damageFindings(
 /** Finds off-site copies that are missing, old or damaged. */
 export const offsiteCopies: Check = ({ offsite, nowMs }) => {
   const { Repository, SetAt = "", CopiedAt, Error: error, Warning, RestoringSince } = offsite ?? {};
-  if (Repository === undefined) return { well: "", findings: [] };
+  if (Repository === undefined) return { passed: "", findings: [] };
   const since = (time: string): string => ago(time, nowMs).toLowerCase();
   if (RestoringSince) {
     const cause = "the restore of this swarm has not finished, so no off-site copies are made";
     const again = `swarm backup offsite restore ${shellWord(Repository)} --help`;
     const evidence = `it began ${since(RestoringSince)}. The same command continues it`;
-    return { well: "", findings: [warning("offsite-restore-unfinished", cause, evidence, again)] };
+    return {
+      passed: "",
+      findings: [warning("offsite-restore-unfinished", cause, evidence, again)],
+    };
   }
   const last = CopiedAt
     ? `the last whole copy was made ${since(CopiedAt)}`
@@ -95,5 +98,5 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
     const cause = "the off-site copies would stop if another manager became the leader";
     findings.push(warning("offsite-manager-unfit", cause, Warning, COPY));
   }
-  return { well: "", findings };
+  return { passed: "", findings };
 };

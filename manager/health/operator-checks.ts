@@ -14,5 +14,5 @@ export const beyondOperators: Check = ({ exceptions = [] }) => {
       ? "give it the user nobody, or grant the account: swarm update --process-accounts"
       : `check that this is wanted: swarm service inspect ${shellWord(Name)}`,
   }));
-  return { well: "", findings };
+  return { passed: "", findings };
 };

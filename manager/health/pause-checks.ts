@@ -37,5 +37,5 @@ export const pauses: Check = (facts) => {
         TaskID: ID,
       };
     });
-  return { well: "", findings };
+  return { passed: "", findings };
 };

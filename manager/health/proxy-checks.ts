@@ -5,7 +5,7 @@ import { aboutNode, type Check } from "./check.ts";
 
 /** Finds the nodes on which the swarm's HTTPS proxy and another program want the same port. */
 export const proxyPorts: Check = (facts) => ({
-  well: "",
+  passed: "",
   findings: (facts.proxy?.PortClashes ?? []).map(({ NodeID, Text, Next }) => ({
     Code: "proxy-port-in-use",
     Level: "broken",
@@ -18,7 +18,7 @@ export const proxyPorts: Check = (facts) => ({
 
 /** Finds the nodes whose firewall keeps visitors from the proxy. The rules may have been misread, so it is only a warning. */
 export const closedProxyPorts: Check = (facts) => ({
-  well: "",
+  passed: "",
   findings: (facts.proxy?.ClosedPorts ?? []).map(({ NodeID, Text, Next }) => ({
     Code: "proxy-port-closed",
     Level: "warning",
@@ -31,7 +31,7 @@ export const closedProxyPorts: Check = (facts) => ({
 
 /** Finds a proxy whose version of Caddy accepts the configuration, but may fail requests while a replica is replaced. */
 export const proxyVersion: Check = ({ proxy, services = [] }) => ({
-  well: "",
+  passed: "",
   findings: services
     .filter(({ ID }) => ID === proxy?.ServiceID && proxy.OutdatedCaddy)
     .map(({ ID, Spec }) => ({
@@ -49,7 +49,7 @@ export const proxyVersion: Check = ({ proxy, services = [] }) => ({
 export const maintenancePages: Check = ({ sites = [] }) => {
   const closed = sites.filter(({ MaintenanceSince }) => MaintenanceSince);
   return {
-    well: "",
+    passed: "",
     findings: [...groupBy(closed, ({ ServiceID }) => ServiceID)].map(([ID, own]) => {
       const Name = own[0]?.ServiceName ?? ID;
       return {

@@ -26,6 +26,6 @@ function findingsOf(receiver: Receiver): readonly KnownFinding[] {
 
 /** Finds receivers of notifications that keep failing, or have refused some for good. */
 export const receivers: Check = ({ receivers: all = [] }) => ({
-  well: all.length > 0 ? `receivers (${all.length})` : "",
+  passed: all.length > 0 ? `receivers (${all.length})` : "",
   findings: all.flatMap(findingsOf),
 });

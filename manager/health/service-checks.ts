@@ -40,7 +40,7 @@ import {
 } from "./failures.ts";
 import { hasNeverConnected } from "./node-checks.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
-import { completedOf, entranceOf } from "../../contract/views/completion.ts";
+import { completedOf, exposureOf } from "../../contract/views/completion.ts";
 import { isStopped, wantsNoTasks } from "../../contract/views/stopped.ts";
 import { updateStateText } from "../../contract/views/state-texts.ts";
 
@@ -308,20 +308,20 @@ function failingSidecar({ name, slots, down }: Examined): Found | undefined {
 /** A service that was meant to keep running, and has exited with 0. Its restart policy does not start it again. */
 function exited({ service, name, word, slots, now, needed }: Examined): Found | undefined {
   if (completedOf(service) === 0) return undefined;
-  const entrance = entranceOf(service.Spec);
+  const exposure = exposureOf(service.Spec);
   const ranMs = (task: Task): number => changedAt(task) - Date.parse(task.CreatedAt);
   const task = slots
     .flatMap(({ tasks }) => tasks.at(-1) ?? [])
     .find((one) => one.Status.State === "complete" && ranMs(one) > ONE_SHOT_MS_MAX);
   const ran =
     task && `it ran for ${humanDuration(ranMs(task)).toLowerCase()}, until ${since(task, now)}`;
-  const sign = entrance ? `it has ${entrance}` : ran;
-  if (!sign) return undefined;
+  const evidence = exposure ? `it has ${exposure}` : ran;
+  if (!evidence) return undefined;
   return {
     Code: "service-exited",
-    ...(!entrance && { Level: needed.has(name) ? "warning" : "note" }),
+    ...(!exposure && { Level: needed.has(name) ? "warning" : "note" }),
     Cause: `service ${name} has exited with 0, and is not started again`,
-    Evidence: `${sign}. To keep it running, give it "restart: always" in its Compose file`,
+    Evidence: `${evidence}. To keep it running, give it "restart: always" in its Compose file`,
     Next: `swarm restart ${word}`,
     ...(task && { TaskID: task.ID }),
   };
@@ -529,5 +529,5 @@ export const services: Check = (facts) => {
       now,
     });
   });
-  return { well: tasks ? `services (${all.length})` : "", findings };
+  return { passed: tasks ? `services (${all.length})` : "", findings };
 };

@@ -25,7 +25,7 @@ export const sites: Check = ({ sites: all = [] }) => {
   }
   const isWell = all.length > 0 && all.every(({ State }) => State === "ready");
   return {
-    well: isWell ? "all sites are served over HTTPS" : "",
+    passed: isWell ? "all sites are served over HTTPS" : "",
     findings: [...findings.values()],
   };
 };

@@ -72,7 +72,7 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
       return [{ ...words, Evidence, Level: isWarning ? "warning" : "note", Subject }];
     }),
   );
-  return { well: "", findings };
+  return { passed: "", findings };
 };
 
 const nounOf = (action: string): string => (action === "remove" ? "removal" : action);
@@ -116,7 +116,7 @@ export const unfinishedRequests: Check = ({ services = [] }) => {
     services.filter(({ Intent }) => Intent && Intent.Action !== "wait"),
     (service) => `${service.Intent?.ID} ${stackOf(service) || service.ID}`,
   );
-  return { well: "", findings: [...requests.values()].flatMap(unfinishedParts) };
+  return { passed: "", findings: [...requests.values()].flatMap(unfinishedParts) };
 };
 
 const isCompose = ({ Spec }: Service): boolean => isInComposeMode(Spec);
@@ -205,5 +205,5 @@ export const duplicateDatabaseServers: Check = (facts) => {
       },
     ];
   });
-  return { well: "", findings: [...findings, ...replicas] };
+  return { passed: "", findings: [...findings, ...replicas] };
 };

@@ -26,6 +26,6 @@ function findingsOf(facts: Facts, { NodeID, Report }: Manager): readonly KnownFi
 }
 
 export const stateBackups: Check = (facts) => ({
-  well: "",
+  passed: "",
   findings: (facts.managers ?? []).flatMap((manager) => findingsOf(facts, manager)),
 });

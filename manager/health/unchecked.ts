@@ -24,7 +24,7 @@ export function withoutCondition(type: ConditionType, check: Check): Check {
     const all = [...nodes.map(({ Status }) => Status.Conditions), host?.Conditions];
     const result = check(facts);
     const hasOne = all.some((conditions) => conditions?.some(({ Type }) => Type === type));
-    return result && hasOne ? { ...result, well: "" } : result;
+    return result && hasOne ? { ...result, passed: "" } : result;
   };
   // Keep the name of the check, which a finding shows if it throws.
   return Object.defineProperty(wrapped, "name", { value: check.name });

@@ -141,5 +141,5 @@ export const volumes: Check = (facts) => {
       dividedDirectory(service) ??
       [],
   );
-  return { well: "", findings: [...found, ...directories, ...notes] };
+  return { passed: "", findings: [...found, ...directories, ...notes] };
 };

@@ -14,5 +14,5 @@ export const volumeOptions: Check = ({ services = [], nodes = [], tasks = [] }) 
     const Subject = aboutService(service);
     return [{ Code: "volume-options-outdated", Level: "warning", Subject, Cause, Evidence, Next }];
   });
-  return { well: "", findings };
+  return { passed: "", findings };
 };

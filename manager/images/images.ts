@@ -156,7 +156,7 @@ export class ImageCopies {
   async offer(reference: string, node: Node, signal: AbortSignal): Promise<void> {
     const known = this.#known.get(pinnedId(reference) ?? "") ?? [];
     const sources = known.filter((image) => isRunnableOn(image, node));
-    if (sources.length > 0 && !isFromRegistry(reference, { images: known, unasked: [] }))
+    if (sources.length > 0 && !isFromRegistry(reference, { images: known, skippedNodes: [] }))
       await this.keepOn(node.id, reference, sources, signal);
   }
 
@@ -173,7 +173,10 @@ export class ImageCopies {
 
   /** The nodes that can take an image which no node has yet, the best first. */
   targetNodesFor(image: NodeImage): readonly Node[] {
-    return targetsFor(image, engineNodes(this.#modules.store.view), { images: [], unasked: [] });
+    return targetsFor(image, engineNodes(this.#modules.store.view), {
+      images: [],
+      skippedNodes: [],
+    });
   }
 
   /** Like {@link keepOn}, from an archive. The node verifies the image's id, and no name moves to it. */

@@ -168,7 +168,7 @@ export class ImageReplicator {
     const ask = async (nodes: readonly Node[]): Promise<Found> => {
       const named = await listImages(this.#modules, reference, nodes, signal);
       if (!kept || named.images.length >= COPIES_KEPT) return named;
-      const done = new Set([...named.images, ...named.unasked].map(({ nodeId }) => nodeId));
+      const done = new Set([...named.images, ...named.skippedNodes].map(({ nodeId }) => nodeId));
       const rest = nodes.filter(({ id }) => !done.has(id));
       const copies = await listImages(this.#modules, copiesOf(kept), rest, signal);
       // After a new build, the replicated copies are of the old image.
@@ -274,5 +274,8 @@ export class ImageReplicator {
 }
 
 function joined(a: Found, b: Found): Found {
-  return { images: [...a.images, ...b.images], unasked: [...a.unasked, ...b.unasked] };
+  return {
+    images: [...a.images, ...b.images],
+    skippedNodes: [...a.skippedNodes, ...b.skippedNodes],
+  };
 }

@@ -14,7 +14,7 @@ import { isRunnableOn } from "./image-sources.ts";
 export const COPIES_KEPT = 2;
 
 /** The answers of some nodes about one reference. */
-export type Found = Pick<Inventory, "images" | "unasked">;
+export type Found = Pick<Inventory, "images" | "skippedNodes">;
 
 /** Whether a node got the image from a registry by that reference. No registry serves an image by the id of its configuration. */
 export function isFromRegistry(reference: string, { images }: Found): boolean {
@@ -29,7 +29,7 @@ export function isFromRegistry(reference: string, { images }: Found): boolean {
 export function holdersOf(kept: KeptImage | undefined, found: Found): readonly string[] {
   const recorded = kept?.nodeIds ?? [];
   const having = new Set(found.images.map(({ nodeId }) => nodeId));
-  const silent = new Set(found.unasked.map(({ nodeId }) => nodeId));
+  const silent = new Set(found.skippedNodes.map(({ nodeId }) => nodeId));
   const all = new Set([
     ...recorded.filter((id) => having.has(id)),
     ...having,
@@ -58,9 +58,9 @@ export function taggedAtMsOf(
 export function targetsFor(
   image: NodeImage,
   nodes: readonly Node[],
-  { images, unasked }: Found,
+  { images, skippedNodes }: Found,
 ): readonly Node[] {
-  const others = new Set([...images, ...unasked].map(({ nodeId }) => nodeId));
+  const others = new Set([...images, ...skippedNodes].map(({ nodeId }) => nodeId));
   const rank = (node: Node): number =>
     (conditionsOf(node).length > 0 ? 2 : 0) +
     (node.spec?.availability === NodeAvailability.DRAIN ? 1 : 0);

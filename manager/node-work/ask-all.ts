@@ -26,11 +26,11 @@ export async function askAll(
 ): Promise<Inventory> {
   const ask = async (node: Node): Promise<Partial<Inventory>> => {
     const nodeId = node.id;
-    const unasked = (reason: string): Partial<Inventory> => ({ unasked: [{ nodeId, reason }] });
+    const skip = (reason: string): Partial<Inventory> => ({ skippedNodes: [{ nodeId, reason }] });
     if (node.status?.state !== NodeState.READY)
-      return unasked(`node ${hostnameOf(node)} is not ready`);
+      return skip(`node ${hostnameOf(node)} is not ready`);
     if (conditionsOf(node).some(({ reason }) => reason === "engine-hung"))
-      return unasked(`node ${hostnameOf(node)}: ${conditionText("engine-hung")}`);
+      return skip(`node ${hostnameOf(node)}: ${conditionText("engine-hung")}`);
     using limit = deadline(clock, waitMs, signal);
     try {
       const answer = await calls.call({ nodeId, work }, limit.signal);
@@ -42,8 +42,8 @@ export async function askAll(
       };
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
-      if (limit.signal.aborted) return unasked(`node ${hostnameOf(node)}: ${error.message}`);
-      return unasked(error.message);
+      if (limit.signal.aborted) return skip(`node ${hostnameOf(node)}: ${error.message}`);
+      return skip(error.message);
     }
   };
   const limit = new Limit(ASKED_AT_ONCE);
@@ -51,6 +51,6 @@ export async function askAll(
   return make("Inventory", {
     images: all.flatMap(({ images = [] }) => images),
     volumes: all.flatMap(({ volumes = [] }) => volumes),
-    unasked: all.flatMap(({ unasked = [] }) => unasked),
+    skippedNodes: all.flatMap(({ skippedNodes = [] }) => skippedNodes),
   });
 }

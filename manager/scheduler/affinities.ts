@@ -15,14 +15,14 @@ interface Layer {
  * violates.
  */
 export function scorer(affinities: readonly Affinity[]): (info: NodeInfo) => number {
-  const wishes = affinities.map(({ serviceLabel, apart }) => {
+  const preferences = affinities.map(({ serviceLabel, apart }) => {
     const at = serviceLabel.indexOf("=");
     const key = at < 0 ? serviceLabel : serviceLabel.slice(0, at);
     return { key, value: at < 0 ? undefined : serviceLabel.slice(at + 1), weight: apart ? -1 : 1 };
   });
   return (info) => {
     let score = 0;
-    for (const { key, value, weight } of wishes) {
+    for (const { key, value, weight } of preferences) {
       for (const { labels } of info.services) {
         const label = labels[key];
         if (label === undefined || (value !== undefined && label !== value)) continue;

@@ -43,9 +43,9 @@ export async function forgetStacks(
     isolation.attempt(one.id, () => isAbandoned(store.view, one, clock.now())),
   );
   if (abandoned.length === 0) return;
-  const { backups, unasked } = await findBackups(modules, "", signal);
+  const { backups, skippedNodes } = await findBackups(modules, "", signal);
   // A node that does not answer may have backups.
-  if (unasked.length > 0) return;
+  if (skippedNodes.length > 0) return;
   const saved = new Set(backups.map(({ id }) => parseBackupId(id)?.service));
   const hasBackups = ({ removed, spec }: Stack): boolean =>
     [

@@ -186,8 +186,8 @@ export class Coverage {
    * makes a set itself, or one of those services has no backup yet.
    */
   savedByOthersAtMs(service: Service): number {
-    const times = this.setsWith(service).map(({ service: saver }) =>
-      saver.id === service.id ? 0 : (saver.backupStatus?.madeAtMs ?? 0),
+    const times = this.setsWith(service).map(({ service: owner }) =>
+      owner.id === service.id ? 0 : (owner.backupStatus?.madeAtMs ?? 0),
     );
     return times.length > 0 ? times.reduce((a, b) => Math.min(a, b)) : 0;
   }
@@ -295,7 +295,7 @@ export class Coverage {
       firstDueAtMs: firstMs === Infinity ? 0 : firstMs,
       // A schedule that has not begun has no overdue backups.
       setAtMs: hasNotBegun ? nowMs : this.setAtMs(service),
-      savers: [...new Set(shown.map((set) => nameOf(set.service)))],
+      savedWith: [...new Set(shown.map((set) => nameOf(set.service)))],
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
       remoteVolumes: [...new Set(remote.map(({ name }) => name))],
       disposableVolumes: [...new Set(disposable.map(({ name }) => name))],

@@ -71,8 +71,8 @@ export async function neededVolumes(
   if (!modules.store.view.node.get(nodeId))
     throw new SwarmError("denied", "only a node of the swarm may ask about its volumes");
   const query = { name, node: nodeId, withSizes: false };
-  const { volumes, unasked } = await listVolumes(modules, query, signal);
-  if (unasked[0]) throw unavailable(unasked[0].reason);
+  const { volumes, skippedNodes } = await listVolumes(modules, query, signal);
+  if (skippedNodes[0]) throw unavailable(skippedNodes[0].reason);
   return volumes.filter(hasName).flatMap((one) => {
     if (one.volume.runtime !== "docker") return [];
     const neededBy = protectorsOf(modules.store.view, one);
@@ -129,15 +129,15 @@ async function find(
           ({ nodeId, record }) =>
             !store.view.node.get(nodeId) && (node === nodeId || node === record?.hostname),
         );
-  const { volumes, unasked } =
+  const { volumes, skippedNodes } =
     onRemoved.length > 0 && !isNode(store.view, node)
-      ? { volumes: [], unasked: [] }
+      ? { volumes: [], skippedNodes: [] }
       : await shownVolumes(modules, { name, node, withSizes: false }, signal);
   const all = [...volumes, ...onRemoved]
     .filter(hasName)
     .filter((one) => runtime === "" || one.volume.runtime === runtime);
   const listed = all.filter(({ isUnlisted }) => !isUnlisted);
-  const [silent] = unasked;
+  const [silent] = skippedNodes;
   if (silent && listed.length < 2)
     throw unavailable(silent.reason + (node ? "" : ". Name the node with --node"));
   // With `force`, the user may mean a record without a volume, so records count as candidates too.
@@ -161,16 +161,16 @@ async function refreshSuccessors(
   );
   await Promise.all(
     onNodes.map(async ({ nodeId }) => {
-      const { unasked } = await listVolumes(
+      const { skippedNodes } = await listVolumes(
         modules,
         { name, node: nodeId, withSizes: false },
         signal,
       );
       // A node that the store already shows as not ready is no error here: `mustBeRemovable` treats its copy as
       // unreachable.
-      if (unasked[0] && store.view.node.get(nodeId)?.status?.state === NodeState.READY)
+      if (skippedNodes[0] && store.view.node.get(nodeId)?.status?.state === NodeState.READY)
         throw unavailable(
-          `the newer copy of volume ${name} cannot be checked: ${unasked[0].reason}. Try again, or add --force`,
+          `the newer copy of volume ${name} cannot be checked: ${skippedNodes[0].reason}. Try again, or add --force`,
         );
     }),
   );

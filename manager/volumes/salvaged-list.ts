@@ -77,8 +77,8 @@ export async function salvagedList(
       isProtected: true,
       pruneClass: PruneClass.KEPT,
     })),
-    unasked: [
-      ...found.unasked,
+    skippedNodes: [
+      ...found.skippedNodes,
       ...(incomplete.size > 0 ? [...incomplete] : [nodeId]).map((id) => ({
         nodeId: id,
         reason: reasonFor(id),

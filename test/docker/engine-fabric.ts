@@ -88,7 +88,7 @@ class FabricProcess implements EngineFabric {
     return log;
   }
 
-  /** Removes the fabric, which ends its keeper, and waits for the process to exit. */
+  /** Removes the fabric, which ends its pause process, and waits for the process to exit. */
   async remove(): Promise<void> {
     if (hasEnded(this.#process)) return;
     const exited = once(this.#process, "exit");

@@ -114,7 +114,7 @@ export class FakeSwarmNode implements SwarmNode {
       cause: "an entry is missing",
       evidence: "found nothing",
     });
-    return make("NetworkReport", { findings: [finding], well: ["names"] });
+    return make("NetworkReport", { findings: [finding], passed: ["names"] });
   };
   missingDataTools = (): Promise<readonly string[]> => Promise.resolve(["rsync"]);
   replacedStates = (): readonly string[] => this.replaced;

@@ -28,12 +28,12 @@ export function containerMismatches(
     if (!task) return `left behind: container ${id} on ${host}, of task ${taskId}`;
     return containerOf(task) === id ? [] : `doubled: container ${id} on ${host}, of ${named(task)}`;
   });
-  const twins = wanted
+  const duplicates = wanted
     .filter((task) =>
       wanted.some((other) => other.ID !== task.ID && placeOf(other) === placeOf(task)),
     )
     .map((task) => `doubled: ${named(task)}`);
-  return [...lost, ...others, ...twins];
+  return [...lost, ...others, ...duplicates];
 }
 
 /** The key that is unique among tasks: the slot, or the node of a global service. */

@@ -291,7 +291,7 @@ describe("a bad record", () => {
         ["bad", 0, true, PruneClass.KEPT],
       ],
     );
-    assert.match(list.unasked[0]?.reason ?? "", /on node1 cannot be read/);
+    assert.match(list.skippedNodes[0]?.reason ?? "", /on node1 cannot be read/);
     for (let beat = 0; beat < 3; beat++) {
       cluster.modules.records.onHeartbeat("node1", "changed");
       await harness.clock.advance(5_000);

@@ -117,7 +117,7 @@ export const BACKUP_FAULTS = {
     return () => history.hangs--;
   }),
 
-  "a keeper's disk is full": lasting(({ cluster: { nodes } }, { pick }) => {
+  "a backup node's disk is full": lasting(({ cluster: { nodes } }, { pick }) => {
     // The manager is the first choice for the volumes of all other nodes.
     const full = [nodes.slice(0, 1), nodes.slice(0, 2), nodes][pick % 3]!;
     for (const { disk } of full) disk.fillers++;

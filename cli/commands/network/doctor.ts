@@ -22,8 +22,8 @@ export function addNetworkDoctor(command: SwarmCommand, context: Context): void 
 /** The paths to other nodes are listed for a single node only: for all there would be too many. */
 function textOf(examined: Examined, isSingle: boolean, isColoured: boolean | undefined): string {
   const { nodes } = examined;
-  const blocks = nodes.map(({ name, findings, well }) => {
-    const text = findingsText(findings, well, isColoured);
+  const blocks = nodes.map(({ name, findings, passed }) => {
+    const text = findingsText(findings, passed, isColoured);
     return isSingle || nodes.length === 1 ? text : `${name}\n${text.replaceAll(/^(?=.)/gm, "  ")}`;
   });
   return blocks.join("") + (isSingle || nodes.length === 1 ? peersText(examined) : "");
@@ -31,11 +31,11 @@ function textOf(examined: Examined, isSingle: boolean, isColoured: boolean | und
 
 function jsonOf({ nodes }: Examined): object {
   return {
-    Nodes: nodes.map(({ nodeId, name, findings, well, peers }) => ({
+    Nodes: nodes.map(({ nodeId, name, findings, passed, peers }) => ({
       NodeID: nodeId,
       Hostname: name,
       Findings: findings.map((one) => (one.Level === "mended" ? { ...one, Repaired: true } : one)),
-      Passed: well,
+      Passed: passed,
       Peers: peers,
     })),
   };

@@ -115,8 +115,8 @@ async function copyImage(
   const holders = kept.nodeIds.toSorted().flatMap((id) => modules.store.view.node.get(id) ?? []);
   const work: NodeWork = { kind: "listImages", listImages: { reference: pinnedReference(kept) } };
   const query = { work, waitMs: LIST_WAIT_MS };
-  const { images, unasked } = await askAll(modules, holders, query, reporter.signal);
-  let reason = unasked[0]?.reason ?? "no node has it. Next: build and deploy it again";
+  const { images, skippedNodes } = await askAll(modules, holders, query, reporter.signal);
+  let reason = skippedNodes[0]?.reason ?? "no node has it. Next: build and deploy it again";
   for (const source of images)
     try {
       await copyFrom(source, kept, site, modules, reporter);

@@ -251,7 +251,7 @@ class CopyRun {
 
   /** Names the services whose latest backup can only be on a node that does not answer. */
   #outOfReach(
-    { backups, unasked: [silent] }: Catalog,
+    { backups, skippedNodes: [silent] }: Catalog,
     copies: readonly StoredBackup[],
   ): readonly string[] {
     if (!silent) return [];

@@ -235,7 +235,7 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   const { live, removed, wanted, staying, renames, nameTaken, isBesideFiles } = change;
   const after = new Map([...wanted, ...staying].map((spec) => [nameOf(spec), spec]));
   const successors = new Map([...renames].map(([name, former]) => [nameOf(former), name]));
-  const savers = holdersOf([...after.values()].filter(scheduleOf), localVolumes);
+  const coveringServices = holdersOf([...after.values()].filter(scheduleOf), localVolumes);
   const users = holdersOf([...after.values()], localVolumes);
   const { schedule: ofSwarm = "", services: covered = [] } = change.swarmBackups ?? {};
   const isLeftToSwarm = (spec: ServiceSpec): boolean =>
@@ -250,11 +250,13 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
     const name = nameOf(spec);
     const own = nameTaken?.has(spec) ? undefined : after.get(name);
     const next = own ?? after.get(successors.get(name) ?? "");
-    const others = localVolumes(spec).map((volume) => savers.get(volume));
-    const saver = next && scheduleOf(next) ? next : others.every(Boolean) ? others[0] : undefined;
-    if (!saver) {
+    const others = localVolumes(spec).map((volume) => coveringServices.get(volume));
+    const coveringService =
+      next && scheduleOf(next) ? next : others.every(Boolean) ? others[0] : undefined;
+    if (!coveringService) {
       // The effect becomes a finding of `swarm doctor`, whose advice has to name a service that still exists.
-      const volume = localVolumes(spec).find((one) => users.has(one) && !savers.has(one)) ?? "";
+      const volume =
+        localVolumes(spec).find((one) => users.has(one) && !coveringServices.has(one)) ?? "";
       const user = next ? undefined : users.get(volume);
       const successor = next ?? user;
       if (successor && isLeftToSwarm(successor)) {
@@ -267,13 +269,13 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
       yield effect("backups", "end", "risky")(nameOf(next ?? user ?? spec), scheduleOf(spec), text);
       continue;
     }
-    for (const volume of localVolumes(spec).filter((one) => !savers.has(one))) {
+    for (const volume of localVolumes(spec).filter((one) => !coveringServices.has(one))) {
       const user = users.get(volume);
       if (!user || isLeftToSwarm(user)) continue;
       const text = `The backups of the volume ${volume} (${scheduleOf(spec)}) end, because ${nameOf(user)} has no schedule. Those that were made stay`;
       yield effect("backups", "end", "risky")(nameOf(user), scheduleOf(spec), text);
     }
-    const [successor, schedule] = [nameOf(saver), scheduleOf(saver)];
+    const [successor, schedule] = [nameOf(coveringService), scheduleOf(coveringService)];
     const isBeside = isBesideFiles(successor, BACKUP_LABEL);
     if (successor !== name) {
       const text = `${successor} takes over the backups of ${name} (${schedule})`;

@@ -19,7 +19,7 @@ class FakeLeader implements ReachApi {
       this.asked.push(input.ask);
       const peer = { nodeId: "n1", network: "red", sent: 5, latencyUs: 400, mtu: 1_450 };
       const peers = [make("PeerProbe", { ...peer, address: "10.0.1.2", mtuExpected: 1_450 })];
-      yield { kind: "networks", networks: make("NetworkReport", { well: ["names"], peers }) };
+      yield { kind: "networks", networks: make("NetworkReport", { passed: ["names"], peers }) };
       return;
     }
   }

@@ -143,8 +143,8 @@ export class RebootingSwarm {
     this.clock.after(SHUTDOWN_MS, () => {
       machine.state = "off";
       this.#stopMember(machine);
-      const heir = this.machines.find((one) => one.isManager && one.isReady);
-      if (this.leader === machine.name && heir) this.leader = heir.name;
+      const successor = this.machines.find((one) => one.isManager && one.isReady);
+      if (this.leader === machine.name && successor) this.leader = successor.name;
     });
     this.clock.after(SHUTDOWN_MS + machine.bootMs, () => {
       machine.state = "up";

@@ -112,7 +112,7 @@ describe("the kernel data plane, on hosts that interfere with it", () => {
   });
 
   for (const isWithProcess of [false, true])
-    it(`reports its tasks as lost, and connects new ones, when the fabric's keeper is killed${isWithProcess ? " with the process" : ""}`, async () => {
+    it(`reports its tasks as lost, and connects new ones, when the fabric's pause process is killed${isWithProcess ? " with the process" : ""}`, async () => {
       const { plane, settings } = fixture.host(0);
       const lost = async (): Promise<string> =>
         [...new Set(await plane.call("lostTasks", undefined))].join();

@@ -835,9 +835,9 @@ describe("off-site copies", () => {
   it("do not keep backups from being made or listed while the repository is down", async () => {
     world.repository.before = () => Promise.reject(new SwarmError("deadline", "no answer"));
     await backUp("second");
-    const { backups, unasked } = await findBackups(world.modules, "db", world.client().signal);
+    const { backups, skippedNodes } = await findBackups(world.modules, "db", world.client().signal);
     assert.equal(backups.length, 4);
-    assertMentions(unasked[0]?.reason ?? "", "off-site", "no answer");
+    assertMentions(skippedNodes[0]?.reason ?? "", "off-site", "no answer");
   });
 
   it("keep their repository if another one cannot be opened", async () => {

@@ -453,7 +453,7 @@ describe("who can read the sets of a service", () => {
         node: make("Node", { id }),
         hasBackupDir: true,
       }));
-      const found = substitutesIn({ backups, backupNodes, unasked: [] })(backups[0]!);
+      const found = substitutesIn({ backups, backupNodes, skippedNodes: [] })(backups[0]!);
       assert.deepEqual(found, [on("m1")]);
     });
   });

@@ -307,12 +307,12 @@ describe("the swarm's backup schedule", () => {
     const team = make("Team", { id: "shop", spec: make("TeamSpec", { annotations }) });
     await assert.rejects(backUp("app", { team }), { code: "denied" });
     assert.deepEqual(operations(), []);
-    const savers = (isForMember: boolean) =>
+    const savedWith = (isForMember: boolean) =>
       ["app", "other"].map(
-        (name) => new Coverage(view()).of(view().service.resolve(name), 0, isForMember)?.savers,
+        (name) => new Coverage(view()).of(view().service.resolve(name), 0, isForMember)?.savedWith,
       );
-    assert.deepEqual(savers(false), [["app"], ["app"]]);
-    assert.deepEqual(savers(true), [["app"], []]);
+    assert.deepEqual(savedWith(false), [["app"], ["app"]]);
+    assert.deepEqual(savedWith(true), [["app"], []]);
   });
 
   it("stops processes on a node of 0.6.0, which cannot pause them", async () => {
@@ -378,9 +378,9 @@ describe("the swarm's backup schedule", () => {
     await add("app", ["files"], { volumeBackup });
     await run({ db: ["data"], cron: ["files"] });
     await until(() => running("exporter").length + running("app").length === 2);
-    const savers = (name: string) =>
-      new Coverage(view()).of(view().service.resolve(name), 0)?.savers;
-    assert.deepEqual([savers("db"), savers("cron")], [["db"], ["app"]]);
+    const savedWith = (name: string) =>
+      new Coverage(view()).of(view().service.resolve(name), 0)?.savedWith;
+    assert.deepEqual([savedWith("db"), savedWith("cron")], [["db"], ["app"]]);
   });
 
   describe("with a reader that has a schedule of its own", () => {

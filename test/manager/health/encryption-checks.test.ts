@@ -40,7 +40,10 @@ describe("the check of encryption", () => {
     for (const state of ["on", "off", "switching", "waiting"]) {
       const facts = factsOf(state, { a: {}, b: LACKING }, ["b"]);
       const { Code, Level, Evidence } = encryption(facts)?.findings[0] ?? assert.fail(state);
-      assert.deepEqual([Code, Level, overlays(facts)?.well], ["node-cannot-encrypt", "broken", ""]);
+      assert.deepEqual(
+        [Code, Level, overlays(facts)?.passed],
+        ["node-cannot-encrypt", "broken", ""],
+      );
       assert.doesNotMatch(Evidence, /trusted network/);
     }
   });
@@ -58,12 +61,12 @@ describe("the check of encryption", () => {
   it("leaves an encrypted overlay to a node of 0.6.0, and plain overlays to any", () => {
     const old = { LacksEncryption: "upgrade its swarmd" };
     const facts = factsOf("off", { a: LACKING, b: old }, ["b"]);
-    assert.deepEqual([encryption(facts)?.findings, overlays(facts)?.well], [[], "overlays"]);
+    assert.deepEqual([encryption(facts)?.findings, overlays(facts)?.passed], [[], "overlays"]);
   });
 
   it("only says so if it is switched off", () => {
     assert.deepEqual(check("off", { a: { PlainPeers: ["b"] }, b: LACKING }), {
-      well: "overlay encryption (switched off)",
+      passed: "overlay encryption (switched off)",
       findings: [],
     });
   });

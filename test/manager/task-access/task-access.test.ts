@@ -119,7 +119,9 @@ describe("access to running tasks", () => {
         tasks: { get: (id) => (id === "t1" ? runner : undefined) },
         network: {
           examine: (isRepair) =>
-            Promise.resolve(make("NetworkReport", { well: [isRepair ? "repaired" : "looked at"] })),
+            Promise.resolve(
+              make("NetworkReport", { passed: [isRepair ? "repaired" : "looked at"] }),
+            ),
         },
         clock: systemClock,
         log: silentLog,
@@ -289,7 +291,7 @@ describe("access to running tasks", () => {
       const { outputs } = await run(new Asker(make("AccessRequest", ask)));
       const [output] = outputs;
       assert.ok(output?.kind === "networks" && outputs.length === 1);
-      assert.deepEqual(output.networks.well, [word]);
+      assert.deepEqual(output.networks.passed, [word]);
     }
     const [{ action, node: asked, tasks } = {}] = await audit();
     assert.deepEqual([action, asked, tasks], ["network-doctor", "n1", []]);

@@ -73,8 +73,8 @@ async function examine(network: Network) {
   } as unknown as DataPlane;
   const modules = { plane, clock: new SimClock(), random: new SeededRandom("d"), log: silentLog };
   const doctor = new NetworkDoctor({ nodeId: "n0" }, modules);
-  const { findings, peers, well } = await doctor.examine(false, new AbortController().signal);
-  return { causes: findings.map(({ cause }) => cause), findings, peers, well, rounds: round };
+  const { findings, peers, passed } = await doctor.examine(false, new AbortController().signal);
+  return { causes: findings.map(({ cause }) => cause), findings, peers, passed, rounds: round };
 }
 
 describe("the network doctor, while it probes", () => {
@@ -184,7 +184,7 @@ describe("the network doctor, while it probes", () => {
   });
 
   it("does not call a path silent whose MTU it cannot measure", async () => {
-    const { findings, peers, well, rounds } = await examine({
+    const { findings, peers, passed, rounds } = await examine({
       widthIn: (_, at) => (at === 0 ? 1_350 : 0),
     });
     assert.deepEqual(
@@ -196,16 +196,16 @@ describe("the network doctor, while it probes", () => {
       [{ sent: 5, lost: 0, mtu: 0 }],
     );
     assert.equal(findings[0]?.next, "ping -i 0.2 -c 50 -s 1472 192.168.0.1");
-    assert.doesNotMatch(well.join(), /paths/);
+    assert.doesNotMatch(passed.join(), /paths/);
     assert.ok(rounds <= 44);
   });
 
   it("says nothing about an overlay that the node has joined meanwhile", async () => {
     for (const joined of [{ networkId: "m" }, { address: "10.0.2.100" }]) {
       const overlaysIn = (round: number) => [round < 4 ? OVERLAY : { ...OVERLAY, ...joined }];
-      assert.ok(!(await examine({ overlaysIn })).well.includes("names"));
+      assert.ok(!(await examine({ overlaysIn })).passed.includes("names"));
     }
-    assert.ok((await examine({})).well.includes("names"));
+    assert.ok((await examine({})).passed.includes("names"));
   });
 
   it("asks the name server on every overlay", async () => {

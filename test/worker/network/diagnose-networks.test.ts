@@ -59,9 +59,9 @@ function found(...args: Parameters<typeof diagnose>): readonly string[] {
 
 describe("the diagnosis of a node's networks", () => {
   it("lists the checks performed when nothing is wrong", () => {
-    const { findings, well, peers } = diagnose({});
+    const { findings, passed, peers } = diagnose({});
     assert.deepEqual(findings, []);
-    assert.deepEqual(well, [
+    assert.deepEqual(passed, [
       "links, addresses, entries and rules",
       "the engine's firewall rules, connection tracking",
       "names",
@@ -83,9 +83,9 @@ describe("the diagnosis of a node's networks", () => {
 
   it("reports only the reason when a node has no overlays", () => {
     const nowhere = { overlays: [], measured: [] };
-    assert.deepEqual(diagnose({}, nowhere).well, ["no overlay is in use here"]);
+    assert.deepEqual(diagnose({}, nowhere).passed, ["no overlay is in use here"]);
     const lacks = { lacks: "install nftables" };
-    assert.deepEqual(diagnose(lacks, nowhere).well, ["no overlays here: install nftables"]);
+    assert.deepEqual(diagnose(lacks, nowhere).passed, ["no overlays here: install nftables"]);
   });
 
   it("distinguishes remaining problems from repaired ones", () => {
@@ -93,9 +93,9 @@ describe("the diagnosis of a node's networks", () => {
       "the neighbour entry 10.0.1.2 dev ovvx4097 is missing: this node and its tasks do not reach that address";
     const next = "swarm network doctor n0 --fix";
     assert.deepEqual(found({ found: [NEIGHBOUR], left: [NEIGHBOUR] }), [`0 ${cause}: ${next}`]);
-    const { findings, well } = diagnose({ found: [NEIGHBOUR], left: [] });
+    const { findings, passed } = diagnose({ found: [NEIGHBOUR], left: [] });
     assert.deepEqual([findings[0]?.level, findings[0]?.next], [FindingLevel.MENDED, ""]);
-    assert.ok(well.includes("links, addresses, entries and rules"));
+    assert.ok(passed.includes("links, addresses, entries and rules"));
     const failing = { found: [NEIGHBOUR], left: [NEIGHBOUR], failure: "RTNETLINK: no" };
     assert.match(
       diagnose(failing).findings[0]?.evidence ?? "",
@@ -106,12 +106,12 @@ describe("the diagnosis of a node's networks", () => {
   it("reports a failure that lasts, also without a difference or an overlay", () => {
     assert.deepEqual(found({ failure: "no tc" }), []);
     for (const overlays of [[RED], []]) {
-      const { findings, well } = diagnose({}, { overlays, lastingFailure: "no tc" });
+      const { findings, passed } = diagnose({}, { overlays, lastingFailure: "no tc" });
       assert.deepEqual(
         findings.map(({ level, reason, evidence }) => [level, reason, evidence]),
         [[FindingLevel.BROKEN, "network-misconfigured", "no tc"]],
       );
-      assert.ok(!well.includes("published ports"));
+      assert.ok(!passed.includes("published ports"));
     }
   });
 
@@ -128,7 +128,7 @@ describe("the diagnosis of a node's networks", () => {
     };
     const once = diagnose({ recentRepairs: [repair(5), repair(90), repair(100)] });
     assert.deepEqual(once.findings, []);
-    assert.match(once.well.join(), /changes by others \(repairs within an hour: 1\)/);
+    assert.match(once.passed.join(), /changes by others \(repairs within an hour: 1\)/);
     const often = diagnose({ recentRepairs: [1, 2, 3].map(repair) }).findings;
     assert.equal(often[0]?.cause, "another program keeps changing neigh 10.0.1.2 dev ovvx4097");
     assert.equal(often[0].level, FindingLevel.WARNING);
@@ -152,12 +152,12 @@ describe("the diagnosis of a node's networks", () => {
 
   it("reports an unreachable node once, with the affected networks", () => {
     const blue = { ...SILENT, path: { ...SILENT.path, network: "blue" } };
-    const { findings, well } = diagnose({}, { measured: [SILENT, blue] });
+    const { findings, passed } = diagnose({}, { measured: [SILENT, blue] });
     assert.deepEqual(
       findings.map(({ cause }) => cause),
       ["node n1 does not answer over networks red, blue"],
     );
-    assert.ok(!well.join().includes("paths to other nodes"));
+    assert.ok(!passed.join().includes("paths to other nodes"));
   });
 
   it("lists the firewall rules needed for the networks on which a node is unreachable", () => {

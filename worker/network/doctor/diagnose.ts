@@ -65,28 +65,28 @@ const NOUNS: Readonly<Record<KernelPart, readonly [noun: string, consequence: st
 
 /** The findings of one check, and its success message, which is empty if there was nothing to check. */
 interface Checked {
-  readonly well: string;
+  readonly passed: string;
   readonly findings: readonly NetworkFinding[];
 }
 
-const CHECKS = [drift, host, mounts, names, tasks, paths, ports, meddlers];
+const CHECKS = [drift, host, mounts, names, tasks, paths, ports, outsideChanges];
 
 /** Evaluates the facts. The most severe findings come first. */
 export function diagnoseNetworks(facts: NetworkFacts): NetworkReport {
   const { overlays, measured } = facts;
   const { lacks } = facts.inspection;
   const reason = lacks === "" ? "no overlay is in use here" : `no overlays here: ${lacks}`;
-  const well = overlays.length > 0 ? [] : [reason];
+  const passed = overlays.length > 0 ? [] : [reason];
   const findings: NetworkFinding[] = [];
   for (const check of CHECKS) {
     const result = check(facts);
     findings.push(...result.findings);
     const isWell = result.findings.every(({ level }) => level === FindingLevel.MENDED);
-    if (overlays.length > 0 && isWell && result.well !== "") well.push(result.well);
+    if (overlays.length > 0 && isWell && result.passed !== "") passed.push(result.passed);
   }
   return {
     findings: findings.toSorted((a, b) => a.level - b.level),
-    well,
+    passed,
     peers: measured.map(probeOf),
   };
 }
@@ -137,7 +137,7 @@ function drift({ inspection, node, lastingFailure }: NetworkFacts): Checked {
     ...asCondition("network-misconfigured", failing),
     ...listed(repaired, (one) => finding(FindingLevel.MENDED, causeOf(one), evidenceOf(one))),
   ];
-  return { well: "links, addresses, entries and rules", findings };
+  return { passed: "links, addresses, entries and rules", findings };
 }
 
 function causeOf({ part, name, expected, actual }: Difference): string {
@@ -158,14 +158,14 @@ function shortened(text: string): string {
 
 function host({ inspection }: NetworkFacts): Checked {
   const findings = inspection.hosts.flatMap(({ facts, place }) => hostFindings(facts, place));
-  return { well: "the engine's firewall rules, connection tracking", findings };
+  return { passed: "the engine's firewall rules, connection tracking", findings };
 }
 
 /** Not marked with `asCondition`: the worker raises this node condition itself, also while no overlay is in use. */
 function mounts({ hasPrivateEngine }: NetworkFacts): Checked {
   const evidence = `${PRIVATE_MOUNTS_EFFECT}: ${PRIVATE_MOUNTS_REMEDY}`;
   const found = finding(FindingLevel.BROKEN, PRIVATE_MOUNTS, evidence, PRIVATE_MOUNTS_COMMAND);
-  return { well: "", findings: hasPrivateEngine ? [found] : [] };
+  return { passed: "", findings: hasPrivateEngine ? [found] : [] };
 }
 
 function names({ overlays, mute }: NetworkFacts): Checked {
@@ -178,7 +178,7 @@ function names({ overlays, mute }: NetworkFacts): Checked {
       "journalctl -u skep-fabric -u swarmd",
     ),
   );
-  return { well: "names", findings: asCondition("dns-down", findings) };
+  return { passed: "names", findings: asCondition("dns-down", findings) };
 }
 
 function tasks({ inspection }: NetworkFacts): Checked {
@@ -190,7 +190,7 @@ function tasks({ inspection }: NetworkFacts): Checked {
       `swarm task inspect ${taskId}`,
     ),
   );
-  return { well: "addresses of tasks", findings };
+  return { passed: "addresses of tasks", findings };
 }
 
 function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: NetworkFacts): Checked {
@@ -261,8 +261,8 @@ function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: Netw
     ),
   ];
   const slowest = Math.max(0, ...measured.map(({ latencyMs }) => latencyMs));
-  const well = `paths to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
-  return { well: measured.length === 0 ? "" : well, findings };
+  const passed = `paths to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
+  return { passed: measured.length === 0 ? "" : passed, findings };
 }
 
 /** Sends packets as large as the probes, since only those may be lost. IPv4 and ICMP add 28 bytes to the size. */
@@ -288,11 +288,11 @@ function ports({ portTroubles, lastingFailure }: NetworkFacts): Checked {
     const next = `ss -Hln${protocol === "udp" ? "u" : "t"}p sport = :${number}`;
     return finding(FindingLevel.WARNING, `published port ${port} has a fault`, reason, next);
   });
-  return { well: lastingFailure ? "" : "published ports", findings };
+  return { passed: lastingFailure ? "" : "published ports", findings };
 }
 
 /** Entries that other programs change repeatedly. */
-function meddlers({ inspection, nowMs }: NetworkFacts): Checked {
+function outsideChanges({ inspection, nowMs }: NetworkFacts): Checked {
   const times = new Map<string, number>();
   const recent = inspection.recentRepairs.filter(({ atMs }) => atMs > nowMs - RECENT_MS);
   for (const { names: changed } of recent)
@@ -306,8 +306,8 @@ function meddlers({ inspection, nowMs }: NetworkFacts): Checked {
       "journalctl -u swarmd -g 'another program changed'",
     ),
   );
-  const well = `changes by others (repairs within an hour: ${recent.length})`;
-  return { well: recent.length === 0 ? "" : well, findings };
+  const passed = `changes by others (repairs within an hour: ${recent.length})`;
+  return { passed: recent.length === 0 ? "" : passed, findings };
 }
 
 function probeOf({ path, sent, lost, latencyMs, mtu }: MeasuredPath) {

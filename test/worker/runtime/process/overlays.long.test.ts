@@ -193,13 +193,13 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
 
     it("keeps its files on a rootless node", async () => {
       const setUp = "echo && exec cat";
-      const keeper = spawn("unshare", ["--user", "--map-root-user", "--net", "sh", "-c", setUp]);
+      const pause = spawn("unshare", ["--user", "--map-root-user", "--net", "sh", "-c", setUp]);
       try {
-        await once(keeper.stdout, "data");
+        await once(pause.stdout, "data");
         await runtime.close();
         const options = { dir, node: NODE, sandbox: false };
         runtime = await openProcessRuntime(options, { clock: systemClock, log: silentLog });
-        const network = { ...(await networking.join()), namespace: keeper.pid };
+        const network = { ...(await networking.join()), namespace: pause.pid };
         const task = processTask("rootless", { command });
         const controller = runtime.controller(task, noFiles, { join: async () => network });
         await controller.prepare(signal);
@@ -207,7 +207,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
         await keepsFiles(controller, replace("/etc/resolv.conf"));
         await controller.remove(signal);
       } finally {
-        keeper.stdin.end();
+        pause.stdin.end();
       }
     });
   });
@@ -314,7 +314,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
     });
 
     it("answers over TCP and UDP on a rootless node", async () => {
-      const keeper = spawn("unshare", [
+      const pause = spawn("unshare", [
         "--user",
         "--map-root-user",
         "--net",
@@ -323,11 +323,11 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
         "echo && exec cat",
       ]);
       try {
-        await once(keeper.stdout, "data");
+        await once(pause.stdout, "data");
         await runtime.close();
         const options = { dir, node: NODE, sandbox: false };
         runtime = await openProcessRuntime(options, { clock: systemClock, log: silentLog });
-        const network = { ...(await networking.join()), namespace: keeper.pid };
+        const network = { ...(await networking.join()), namespace: pause.pid };
         const endpoint = endpointOf(
           onHost(80, 8_080, PortProtocol.TCP),
           onHost(53, 8_053, PortProtocol.UDP),
@@ -340,7 +340,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
         assert.equal(await echoed(8_053), "HELLO");
         await controller.remove(signal);
       } finally {
-        keeper.stdin.end();
+        pause.stdin.end();
       }
     });
 
