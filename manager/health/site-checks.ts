@@ -23,9 +23,9 @@ export const sites: Check = ({ sites: all = [] }) => {
       Next: Problem.Next,
     });
   }
-  const isWell = all.length > 0 && all.every(({ State }) => State === "ready");
+  const hasPassed = all.length > 0 && all.every(({ State }) => State === "ready");
   return {
-    passed: isWell ? "all sites are served over HTTPS" : "",
+    passed: hasPassed ? "all sites are served over HTTPS" : "",
     findings: [...findings.values()],
   };
 };

@@ -81,8 +81,8 @@ export function diagnoseNetworks(facts: NetworkFacts): NetworkReport {
   for (const check of CHECKS) {
     const result = check(facts);
     findings.push(...result.findings);
-    const isWell = result.findings.every(({ level }) => level === FindingLevel.MENDED);
-    if (overlays.length > 0 && isWell && result.passed !== "") passed.push(result.passed);
+    const hasPassed = result.findings.every(({ level }) => level === FindingLevel.MENDED);
+    if (overlays.length > 0 && hasPassed && result.passed !== "") passed.push(result.passed);
   }
   return {
     findings: findings.toSorted((a, b) => a.level - b.level),
