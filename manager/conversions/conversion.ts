@@ -12,7 +12,7 @@ export interface Conversion {
   readonly notice?: string;
   /** The IDs of the objects that have the old form. It runs at every failover, so it must be cheap, and must not scan tasks. */
   pending(view: StoreView): readonly string[];
-  /** Set if users can still create the old form, or the conversion waits for something: each change of an object of this kind repeats `pending`. */
+  /** Set if users can still create the old form, or the conversion waits for something: each change of an object of this kind repeats the `pending` of all such conversions, which therefore must not scan a large table. */
   readonly watches?: Kind;
   /**
    * Converts one object, with everything that has to change together with it. It makes no change if the object is gone or

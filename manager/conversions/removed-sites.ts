@@ -20,7 +20,7 @@ export const removedSites: Conversion = {
   kind: "stack",
   watches: "node",
   pending(view) {
-    const ids = [...view.stack.all()].filter(hasUnrecordedSites).map(({ id }) => id);
+    const ids = [...view.stack.keys("unrecordedSites")];
     return ids.length > 0 && areManagersUpgraded(view.node.all()) ? ids : [];
   },
   convert(tx, id) {

@@ -21,9 +21,6 @@ function recognise(config: Config): Found | undefined {
   return found && { ...found, config };
 }
 
-const allIn = (view: StoreView): readonly Found[] =>
-  [...view.config.all()].flatMap((config) => recognise(config) ?? []);
-
 const createdAtMs = ({ meta }: Config): number => meta?.createdAtMs ?? 0;
 
 function refusal(config: Config, cause: string): Error {
@@ -110,13 +107,13 @@ function withPrevious(stack: Stack, config: Config): Stack {
 export const stackConfigs: Conversion = {
   name: "stacks in configs",
   kind: "stack",
-  pending: (view) => [...new Set(allIn(view).map(({ stack }) => stack))],
+  pending: (view) => [...view.config.keys("stackRecord")],
   // `swarm migrate` brings such configs along from Docker's swarm mode, and labels them once their services exist.
   watches: "config",
   convert(tx, name) {
     const { view } = tx;
-    const found = allIn(view)
-      .filter(({ stack }) => stack === name)
+    const found = [...view.config.by("stackRecord", name)]
+      .flatMap((config) => recognise(config) ?? [])
       .toSorted((a, b) => b.number - a.number);
     if (found.length === 0) return;
     const configs = found.map(({ config }) => config);

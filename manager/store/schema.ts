@@ -17,6 +17,7 @@ import { configIds, networkIds, secretIds } from "../../model/workload.ts";
 import {
   PublishMode,
   TaskState,
+  type Config,
   type Extension,
   type Handover,
   type JoinToken,
@@ -30,6 +31,7 @@ import {
   type SiteCertificate,
   type Receiver,
   type Resource,
+  type Secret,
   type Service,
   type Stack,
   type Task,
@@ -44,6 +46,8 @@ import { isBound } from "../../model/data/task-notes.ts";
 import { machineGroupOf } from "../../model/data/linked-services.ts";
 import { siteSecretIds, sitesOf, wildcardOf } from "../../model/sites.ts";
 import { ownerInName, replicaInName } from "../../contract/image-volume.ts";
+import { stackConfigOf } from "../../contract/stack-configs.ts";
+import { hasUnrecordedSites } from "../../model/former-sites.ts";
 import { hasImageFiles } from "../../model/data/image-data.ts";
 import {
   hasImplicitVolumes,
@@ -91,6 +95,12 @@ const isSameSpec = (a: { readonly spec: unknown }, b: { readonly spec: unknown }
 const ofTeam = ({ teamId }: RoleBinding | AccessToken): readonly string[] =>
   teamId === "" ? NONE : [`team/${teamId}`];
 const named = { nameOf, uniqueName: true, indexes: {} } as const;
+
+/** By stack: the secrets or configs that were stored ahead of a deployment's transaction. */
+const STAGED_BY_STACK: IndexRule<Secret | Config> = {
+  keysOf: ({ isStaged, spec }) => (isStaged ? [labelOf(spec, STACK_LABEL)] : NONE),
+  isSame: (a, b) => a.isStaged === b.isStaged && isSameSpec(a, b),
+};
 
 const awaitsData = (task: Task): boolean => task.nodeId === "" && isBound(task);
 
@@ -206,8 +216,21 @@ export const SCHEMAS = {
     leases: (node: Node) => attachmentLeases(node.attachments),
   },
   network: { ...named, leases: networkLeases, sharedLeases: blocksOfNetwork },
-  secret: named,
-  config: named,
+  secret: { ...named, indexes: { staged: STAGED_BY_STACK } },
+  config: {
+    ...named,
+    indexes: {
+      staged: STAGED_BY_STACK,
+      /** By stack: the configs in which releases before 0.6.0 kept its record. */
+      stackRecord: {
+        keysOf: (config: Config) => {
+          const found = stackConfigOf(nameOf(config), config.spec?.annotations?.labels);
+          return found ? [found.stack] : NONE;
+        },
+        isSame: isSameSpec,
+      },
+    },
+  },
   volume: {
     ...named,
     indexes: {
@@ -266,7 +289,18 @@ export const SCHEMAS = {
     references: ({ spec, serviceId }: Proxy) => (spec ? [`service/${serviceId}`] : NONE),
   },
   siteCertificate: { nameOf: ({ id }: SiteCertificate) => id, uniqueName: false, indexes: {} },
-  stack: { nameOf: ({ id }: Stack) => id, uniqueName: false, indexes: {} },
+  stack: {
+    nameOf: ({ id }: Stack) => id,
+    uniqueName: false,
+    indexes: {
+      /** By ID: the stacks with removed sites whose protection 0.6.0 has stored only in the stack's record. */
+      unrecordedSites: {
+        keysOf: (stack: Stack) => (hasUnrecordedSites(stack) ? [stack.id] : NONE),
+        isSame: (a: Stack, b: Stack) =>
+          a.removed === b.removed && a.areSitesRecorded === b.areSitesRecorded,
+      },
+    },
+  },
   handover: { nameOf: ({ id }: Handover) => id, uniqueName: false, indexes: {} },
   team: named,
   roleBinding: {

@@ -1,6 +1,4 @@
 /** Removes staged secrets and configs, which were stored ahead of a deployment's transaction, if that transaction never came. */
-import { STACK_LABEL } from "../../../contract/api/labels.ts";
-import { labelOf } from "../../../model/owner.ts";
 import { removeIfUnneeded } from "./object-writes.ts";
 import type { Controller, WithStore } from "../../store/controller.ts";
 
@@ -12,12 +10,12 @@ const KINDS = ["secret", "config"] as const;
 export function stagedFileCollector({ store, clock }: WithStore<"clock">): Controller {
   const staged = () =>
     KINDS.flatMap((kind) =>
-      [...store.view[kind].all()]
-        .filter(({ isStaged }) => isStaged)
-        .map((object) => {
+      [...store.view[kind].keys("staged")].flatMap((stack) =>
+        [...store.view[kind].by("staged", stack)].map((object) => {
           const leftMs = (object.meta?.createdAtMs ?? 0) + STAGED_MS_MAX - clock.now();
-          return { kind, object, leftMs };
+          return { kind, stack, object, leftMs };
         }),
+      ),
     );
   return {
     kinds: KINDS,
@@ -29,9 +27,7 @@ export function stagedFileCollector({ store, clock }: WithStore<"clock">): Contr
         // An object that a service has begun to use stays, as an ordinary object. For unused ones, the removal below
         // replaces this update.
         for (const { kind, object } of due) tx.update(kind, { ...object, isStaged: false });
-        for (const [stack, files] of Map.groupBy(due, (one) =>
-          labelOf(one.object.spec, STACK_LABEL),
-        ))
+        for (const [stack, files] of Map.groupBy(due, (one) => one.stack))
           yield* removeIfUnneeded(tx, stack, files);
       }, signal);
       return 0;

@@ -3,7 +3,7 @@ import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { checkQuota, totalChanges } from "../../../contract/api/quotas.ts";
 import { RECORD_TEXT_BYTES_MAX } from "../../../contract/api/stack-record-types.ts";
 import { checkServiceCount } from "../../../contract/stack-changes.ts";
-import { stackConfigOf, unconvertedStack } from "../../../contract/stack-configs.ts";
+import { unconvertedStack } from "../../../contract/stack-configs.ts";
 import {
   failedPrecondition,
   hasReason,
@@ -203,12 +203,8 @@ function writeRecord(
   const gone = present.filter(({ id }) => end.get(id) === null);
   // An earlier release stored the record in configs. They must be converted first: afterwards, a conversion could not
   // tell which data is newer.
-  for (const config of view.config.all())
-    if (
-      stackConfigOf(nameOf(config), config.spec?.annotations?.labels)?.stack === name &&
-      isWithin(label, config)
-    )
-      throw unconvertedStack(name, nameOf(config));
+  for (const config of view.config.by("stackRecord", name))
+    if (isWithin(label, config)) throw unconvertedStack(name, nameOf(config));
   const deployment = { name, spec, present, services, gone, isRelease, returnsTo, person, timeMs };
   const record = deployedRecord(view, isForeign ? undefined : stored, deployment);
   if (stored) tx.update("stack", { ...record, meta: stored.meta });
