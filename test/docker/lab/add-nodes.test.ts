@@ -119,10 +119,10 @@ describe("docs/machines.md, on four machines with only Docker and sshd", functio
     assert.match(failed.err, /the upgrade has stopped at machine3: /);
     assert.deepEqual(await upgraded(), [false, true, false, false]);
     await machine(3).run("umount /usr/local/lib/skep.incoming");
-    assert.match(
-      await machine(1).run("swarm upgrade --package /tmp/next.deb"),
-      /^Nodes upgraded: 3$/m,
-    );
+    const unpacked = blockWith("docs/machines.md", "dpkg-deb --extract")
+      .text.replaceAll("machine1# ", "")
+      .replaceAll(/skep_\S+\.deb/g, "/tmp/next.deb");
+    assert.match(await machine(1).run(`set -e; ${unpacked}`), /^Nodes upgraded: 3$/m);
     assert.deepEqual(await upgraded(), [true, true, true, true]);
     assert.equal(await tasks(), before);
     await machine(1).run("swarm doctor");
