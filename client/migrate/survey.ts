@@ -29,7 +29,7 @@ import {
 } from "./core/snapshot.ts";
 import { withoutFormerTeams } from "./core/translate.ts";
 import { apiOf, type MoveModules } from "./move.ts";
-import { overlayPortObstacles } from "./overlay-port.ts";
+import { GOSSIP_PORT, overlayPortObstacles, untriedDockerPorts } from "./overlay-port.ts";
 import { raftPortObstacles } from "./raft-port.ts";
 import { readImages } from "./read-images.ts";
 import { readNodes, readSwarm } from "./read-swarm.ts";
@@ -45,9 +45,6 @@ export interface SurveyOptions {
   /** Whether the services get the user's logins to registries. */
   readonly withRegistryAuth: boolean;
 }
-
-/** Docker's nodes tell each other about overlays at this port, over TCP and UDP. */
-const GOSSIP_PORT = 7946;
 
 export interface Survey {
   readonly snapshot: Snapshot;
@@ -178,6 +175,7 @@ export async function survey(work: MoveModules, options: SurveyOptions): Promise
   // A credential helper that fails must do so before anything is changed.
   for (const { spec } of snapshot.services) await registryHeaders(spec, registries);
   if (target === "docker") {
+    if (nodes.length > 1) notes.push(untriedDockerPorts(DataPathPort));
     const images = (
       await readImages(snapshot.services, { skep: manager, engines }, registries, work.signal)
     ).map(planImage);

@@ -133,6 +133,16 @@ describe("docs/docker.md, on three managers of which one has the package", funct
     await swarm.first.run("swarm service rm lone");
   });
 
+  it("is blocked on the way back by a firewall that knows only Skep's ports", async () => {
+    const rule = "INPUT -p udp --dport 7946 -j DROP";
+    await swarm.last.run(`iptables -I ${rule}`);
+    const { code, out } = await swarm.first.try("swarm migrate export --dry-run");
+    await swarm.last.run(`iptables -D ${rule}`);
+    assert.equal(code, 1);
+    assert.deepEqual(out.match(/(?<=cannot reach its port )\S+/g), ["7946/udp"]);
+    assert.match(out, /Docker needs the ports 4789\/udp and 7946\/tcp/);
+  });
+
   it("migrates back to Docker", async () => {
     await page.next();
     await assertOnDocker(swarm, backInDocker(original));
