@@ -7,6 +7,9 @@ import { buildServerPackage } from "../../lab/server-package.ts";
 import { useSite } from "../../lab/site.ts";
 import { allowSsh } from "../../lab/ssh.ts";
 
+/** An upgrade has several copies of Node.js on the disk at once. */
+const DISK_MEGABYTES = 2_048;
+
 /** Makes /tmp/next.deb, the same package with another version. */
 const MAKE_NEXT = `dpkg-deb --raw-extract skep_*.deb /tmp/next &&
   sed -i 's/^  "version": .*/  "version": "99.0.0",/' /tmp/next/usr/lib/skep/package.json &&
@@ -29,6 +32,7 @@ describe("docs/machines.md, on four machines with only Docker and sshd", functio
 
   before(async () => {
     for (const n of [1, 2, 3, 4]) await site().add(`machine${n}`);
+    for (const { disk } of site().machines) disk.resize(DISK_MEGABYTES);
     await allowSsh(site(), site().machines);
     await machine(1).copy([buildServerPackage(site().dir, "deb")]);
     await Promise.all(

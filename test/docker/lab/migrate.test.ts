@@ -99,16 +99,20 @@ describe("docs/docker.md, on three managers of which one has the package", funct
       ]);
     });
 
-  it("migrates everything to Skep, and leaves no secret in a file or a log", async () => {
+  it("migrates everything to Skep, and leaves no secret in a log, or in a file besides the swarm's backups", async () => {
     await page.next();
     await assertOnSkep(swarm, original);
     for (const machine of swarm.machines) {
       const plain = "hunter2-of-the-lab";
       const patterns = `-e ${plain} -e ${Buffer.from(plain).toString("base64")}`;
-      assert.equal(
-        (await machine.try(`grep -rlsaF ${patterns} /root /tmp /var/tmp /var/log /var/lib/skep`))
-          .out,
-        "",
+      const files = await machine.run(
+        `grep -rlsaF ${patterns} /root /tmp /var/tmp /var/log /var/lib/skep | xargs -r stat -c '%a %U %n' || true`,
+      );
+      // Without autolock, a manager's own backups of the state are not encrypted (docs/backups.md).
+      const stateBackup = /^600 root \/var\/lib\/skep\/state-backups\/[^/]+\.backup$/;
+      assert.deepEqual(
+        files.split("\n").filter((line) => line !== "" && !stateBackup.test(line)),
+        [],
       );
       assert.ok(!machine.journal().includes(plain));
       assert.equal(await machine.run("docker images --format '{{.Repository}}'"), "app");
