@@ -395,12 +395,20 @@ describe("the tunnel of a node with 1,000 peers", () => {
   const addPeer = (number: number): void => {
     const end = `${1 + (number >> 7)}.${1 + (number & 127)}`;
     const fields = { address: `10.0.${end}/16`, wireguardKey: anyKey() };
-    overlay.node(100 + number, `127.0.${end}`, fields);
+    overlay.node(100 + number, `127.1.${end}`, fields);
   };
+  /**
+   * WireGuard listens on all loopback addresses, so a host would get its own 1,000 handshakes at once, every five seconds.
+   * On a busy machine they fill the socket's buffer, and the kernel drops the packets of the real peer.
+   */
+  const DROP_FOR_ABSENT_PEERS = `nft 'table ip absent {
+    chain input { type filter hook input priority 0; ip daddr 127.1.0.0/16 drop; }
+  }'`;
 
   before(async function () {
     await needOverlays(this);
     swarm.fixture = await NetworkFixture.open(2);
+    for (const node of [0, 1]) await swarm.onHost(node, DROP_FOR_ABSENT_PEERS);
     await swarm.add(overlay, [0, 1]);
     for (let number = 1; number < 1_000; number++) addPeer(number);
     await swarm.fixture.tell(overlay);
