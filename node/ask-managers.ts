@@ -2,7 +2,7 @@ import { once } from "node:events";
 import net from "node:net";
 import { abortable } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
-import { messageOf } from "../lib/errors.ts";
+import { messageOf, unavailable } from "../lib/errors.ts";
 import type { Caller } from "../proto/call.ts";
 import { ManagersService } from "../proto/generated.ts";
 import type { RaftMemberStatus } from "../raft/index.ts";
@@ -28,7 +28,7 @@ type Peer = Pick<RaftMemberStatus, "nodeId" | "addr" | "controlAddr" | "reachabl
 
 /**
  * Asks all managers for their status, in parallel. A manager that does not answer in time is reported with the
- * failure.
+ * failure, and so is one whose address another manager has taken over. A peer without a node ID may be any manager.
  */
 export function askManagers(
   peers: readonly Peer[],
@@ -40,8 +40,11 @@ export function askManagers(
     peers.map(async ({ nodeId, addr, controlAddr, reachable, learner }) => {
       const at = { addr: controlAddr, raftAddr: addr, isRaftOpen: reachable };
       const peer = { nodeId, ...at, isLearner: learner };
-      const ask = (inner: AbortSignal): Promise<Timed> =>
-        timed(controlAddr, caller, modules, inner);
+      const ask = async (inner: AbortSignal): Promise<Timed> => {
+        const told = await timed(controlAddr, caller, modules, inner);
+        if (nodeId === "" || told.report.nodeId === nodeId) return told;
+        throw unavailable(`another manager, ${told.report.nodeId}, has its address now`);
+      };
       const limitMs = MANAGER_ANSWER_MS * (reachable ? (modules.timeoutFactor ?? 1) : 1);
       return { ...peer, ...(await answerOf(ask, limitMs, modules, signal)) };
     }),

@@ -25,7 +25,7 @@ describe("querying the status of managers", () => {
       await wait(100);
       const answeredAtMs = clock.now() + 5_000;
       await wait(60);
-      return make("ReportResponse", { askedAtMs, answeredAtMs, version: "1.2.3" });
+      return make("ReportResponse", { nodeId: "m2", askedAtMs, answeredAtMs, version: "1.2.3" });
     };
     const silence = (_: unknown, call: Call): Promise<never> =>
       new Promise((_resolve, reject) =>
@@ -48,6 +48,19 @@ describe("querying the status of managers", () => {
     assert.deepEqual(
       (await widened).map(({ failure }) => failure),
       ["no answer within 15 s", "no answer within 3 s"],
+    );
+  });
+
+  it("does not take the answer of a new manager for that of a dead one at the same address", async () => {
+    const connect = (() => ({
+      api: () => ({ report: () => Promise.resolve(make("ReportResponse", { nodeId: "new" })) }),
+      close: () => {},
+    })) as unknown as AskModules["connect"];
+    const peers = ["dead", "new", ""].map((nodeId) => ({ ...peer("shared"), nodeId }));
+    const answers = await askManagers(peers, CALLER, { clock: new SimClock(), connect }, signal);
+    assert.deepEqual(
+      answers.map(({ told, failure }) => told?.report.nodeId ?? failure),
+      ["another manager, new, has its address now", "new", "new"],
     );
   });
 
