@@ -2,7 +2,7 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { wireguardPort } from "../../contract/overlay-encryption.ts";
 import { closed } from "../hosts/closed-ports.ts";
 import { forEach } from "../hosts/each.ts";
-import { dropsDatagrams } from "../hosts/firewall.ts";
+import { dropsDatagrams, isBlocked } from "../hosts/firewall.ts";
 import type { Obstacle } from "../hosts/prerequisites.ts";
 import type { MovedNode, Product } from "./core/snapshot.ts";
 import type { MoveModules } from "./move.ts";
@@ -11,7 +11,7 @@ import type { MoveModules } from "./move.ts";
 export const GOSSIP_PORT = 7946;
 
 /**
- * The overlays of Docker and Skep use different UDP ports, so a firewall may close the target's. Tries one on each node
+ * The overlays of Docker and Skep use different ports, so a firewall may close the target's. Tries them on each node
  * from the next. Docker's data path port cannot be tried, because Skep drops what arrives there unencrypted.
  */
 export async function overlayPortObstacles(
@@ -25,18 +25,21 @@ export async function overlayPortObstacles(
     const next = nodes[(nodes.indexOf(node) + 1) % nodes.length];
     if (!next || next === node) return [];
     const [from, to] = [work.openHost(next.destination), work.openHost(node.destination)];
-    const isClosed = await dropsDatagrams(from, to, { host: node.address, port });
-    return isClosed ? [closed(from, to, node.address, `${port}/udp`)] : [];
+    const address = { host: node.address, port };
+    const protocols: string[] = [];
+    if (await dropsDatagrams(from, to, address)) protocols.push("udp");
+    if (target === "docker" && (await isBlocked(from, to, address))) protocols.push("tcp");
+    return protocols.map((protocol) => closed(from, to, node.address, `${port}/${protocol}`));
   });
   return found.flat();
 }
 
-/** Names the ports of Docker's overlays that {@link overlayPortObstacles} does not try. */
-export function untriedDockerPorts(dataPathPort: number): Obstacle {
-  const ports = [`${dataPathPort || DEFAULTS.dataPathPort}/udp`, `${GOSSIP_PORT}/tcp`];
+/** Names the port of Docker's overlays that {@link overlayPortObstacles} cannot try. */
+export function untriedDockerPort(dataPathPort: number): Obstacle {
+  const port = `${dataPathPort || DEFAULTS.dataPathPort}/udp`;
   return {
     Subject: "overlay networks",
-    Cause: `Docker needs the ports ${ports.join(" and ")} between all nodes, which have not been tried`,
-    Remedy: `open them in each firewall, also at your provider. For example: ${ports.map((port) => `ufw allow ${port}`).join("; ")}`,
+    Cause: `Docker needs the port ${port} between all nodes, which has not been tried`,
+    Remedy: `open it in each firewall, also at your provider. For example: ufw allow ${port}`,
   };
 }

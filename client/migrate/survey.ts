@@ -29,7 +29,7 @@ import {
 } from "./core/snapshot.ts";
 import { withoutFormerTeams } from "./core/translate.ts";
 import { apiOf, type MoveModules } from "./move.ts";
-import { GOSSIP_PORT, overlayPortObstacles, untriedDockerPorts } from "./overlay-port.ts";
+import { GOSSIP_PORT, overlayPortObstacles, untriedDockerPort } from "./overlay-port.ts";
 import { raftPortObstacles } from "./raft-port.ts";
 import { readImages } from "./read-images.ts";
 import { readNodes, readSwarm } from "./read-swarm.ts";
@@ -175,7 +175,7 @@ export async function survey(work: MoveModules, options: SurveyOptions): Promise
   // A credential helper that fails must do so before anything is changed.
   for (const { spec } of snapshot.services) await registryHeaders(spec, registries);
   if (target === "docker") {
-    if (nodes.length > 1) notes.push(untriedDockerPorts(DataPathPort));
+    if (nodes.length > 1) notes.push(untriedDockerPort(DataPathPort));
     const images = (
       await readImages(snapshot.services, { skep: manager, engines }, registries, work.signal)
     ).map(planImage);

@@ -106,7 +106,7 @@ describe("docs/docker.md, on three managers of which one has the package", funct
       const plain = "hunter2-of-the-lab";
       const patterns = `-e ${plain} -e ${Buffer.from(plain).toString("base64")}`;
       const files = await machine.run(
-        `grep -rlsaF ${patterns} /root /tmp /var/tmp /var/log /var/lib/skep | xargs -r stat -c '%a %U %n' || true`,
+        `{ grep -rlsaF ${patterns} /root /tmp /var/tmp /var/log /var/lib/skep || true; } | xargs -r stat -c '%a %U %n'`,
       );
       // Without autolock, a manager's own backups of the state are not encrypted (docs/backups.md).
       const stateBackup = /^600 root \/var\/lib\/skep\/state-backups\/[^/]+\.backup$/;
@@ -138,13 +138,13 @@ describe("docs/docker.md, on three managers of which one has the package", funct
   });
 
   it("is blocked on the way back by a firewall that knows only Skep's ports", async () => {
-    const rule = "INPUT -p udp --dport 7946 -j DROP";
-    await swarm.last.run(`iptables -I ${rule}`);
+    const rules = ["udp", "tcp"].map((protocol) => `INPUT -p ${protocol} --dport 7946 -j DROP`);
+    for (const rule of rules) await swarm.last.run(`iptables -I ${rule}`);
     const { code, out } = await swarm.first.try("swarm migrate export --dry-run");
-    await swarm.last.run(`iptables -D ${rule}`);
+    for (const rule of rules) await swarm.last.run(`iptables -D ${rule}`);
     assert.equal(code, 1);
-    assert.deepEqual(out.match(/(?<=cannot reach its port )\S+/g), ["7946/udp"]);
-    assert.match(out, /Docker needs the ports 4789\/udp and 7946\/tcp/);
+    assert.deepEqual(out.match(/(?<=cannot reach its port )\S+/g), ["7946/udp", "7946/tcp"]);
+    assert.match(out, /Docker needs the port 4789\/udp/);
   });
 
   it("migrates back to Docker", async () => {
