@@ -185,7 +185,8 @@ async function runInvite(
     throw failedPrecondition(`${name} cannot be invited yet, and nothing was changed`);
   if (flags.plan) return context.out.write("Nothing was changed.\n");
   if (!flags.yes) {
-    if (!(await confirm("Go on?", `--yes --project ${shellWord(project)}`, context)))
+    const unasked = flags.project ? "--yes" : `--yes --project ${shellWord(project)}`;
+    if (!(await confirm("Go on?", unasked, context)))
       throw failedPrecondition(`${name} was not invited`);
     const now = await readInviteFacts(api, project);
     if (

@@ -156,7 +156,9 @@ class RebootRun {
     if (!turn || !node) return;
     this.#work.onStep("an earlier run has stopped here", nodeName(node));
     const hasRebooted = await this.#at(node, this.#recover(node, turn, false));
-    if (hasRebooted && isRepeat) this.#done = [...done, node.ID];
+    if (!hasRebooted || !isRepeat) return;
+    this.#done = [...done, node.ID];
+    this.#rebooted++;
   }
 
   /** Checks the nodes that are not done, and says what their reboots will cost. Returns their ids. */

@@ -90,6 +90,14 @@ describe("swarm node reboot", () => {
     assert.deepEqual(swarm.events, ["run m3", "reboot m3", "run m1", "reboot m1"]);
   });
 
+  it("counts the node that an earlier run has left rebooting", async () => {
+    const swarm = three();
+    swarm.machine("m2").bootMs = 90_000;
+    assert.equal((await swarm.reboot("m2 --timeout 1m")).status, 1);
+    assert.match((await swarm.reboot("m2")).out, /Nodes rebooted and back: 1\n/);
+    assert.deepEqual(swarm.events, reboots("m2"));
+  });
+
   for (const [what, line, laterMs] of [
     ["another command", "--all --run other", 0],
     ["--start-over", "--all --run patch --start-over", 0],
