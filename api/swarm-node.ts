@@ -49,6 +49,8 @@ export interface ManagerAnswer {
     readonly clockAheadMs: number;
     readonly clockErrorMs: number;
   } | null;
+  /** The report of another manager of this swarm, which has answered at its address. */
+  readonly otherReport?: ReportResponse;
 }
 
 /** The recovery options after a quorum is permanently lost. */

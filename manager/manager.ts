@@ -23,6 +23,7 @@ import {
   type ControlApi,
   type LogsApi,
   type ReachApi,
+  type ReportResponse,
 } from "../proto/generated.ts";
 import type { CsiPlugin } from "../proto/csi-plugin.ts";
 import type { LocalConnection } from "../proto/local-connection.ts";
@@ -250,13 +251,13 @@ export class Manager {
     return encodeBackup(origin, this.store.snapshot());
   }
 
-  async #askVersion(addr: string, signal: AbortSignal): Promise<string> {
+  async #askVersion(addr: string, signal: AbortSignal): Promise<ReportResponse> {
     const { tls, clock } = this.#modules;
     const { nodeId, clusterId } = this.#options;
     const caller = { nodeId, clusterId, role: "manager", addr: "" } as const;
     using link = new RpcConnection({ addr, credentials: tls.client, now: () => clock.now() });
     const request = { onlyState: false, absentNodeIds: [] };
-    return (await link.api(ManagersService).report(request, { caller, signal })).version;
+    return await link.api(ManagersService).report(request, { caller, signal });
   }
 
   /** Whether this manager has applied everything committed; false when no quorum confirms it in time. */

@@ -7,6 +7,7 @@ import { isUnsupportedVersion, unsupportedRelease } from "../contract/baseline.t
 import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import { messageOf, onCode } from "../lib/errors.ts";
+import type { ReportResponse } from "../proto/generated.ts";
 import { storesBaseline } from "../proto/storable.ts";
 import type { RaftNode } from "../raft/index.ts";
 import type { WithStore } from "./store/controller.ts";
@@ -18,8 +19,11 @@ const RETRY_MS = 2_000;
 
 export interface UnsupportedManagersModules extends WithStore<"clock" | "log"> {
   readonly raft: Pick<RaftNode, "status" | "removeMember">;
-  /** Asks the manager at a control address for its version. @default no manager is asked */
-  readonly askVersion?: (addr: string, signal: AbortSignal) => Promise<string>;
+  /** Asks the manager at a control address for its node ID and version. @default no manager is asked */
+  readonly askVersion?: (
+    addr: string,
+    signal: AbortSignal,
+  ) => Promise<Pick<ReportResponse, "nodeId" | "version">>;
 }
 
 /** Removes the node from the Raft group. Returns false if it is still a member, as when the quorum depends on it. */
@@ -59,11 +63,12 @@ async function findUnsupported(
       !storesBaseline(store.view.node.get(one.nodeId)?.description?.storable ?? ""),
   );
   using limit = deadline(clock, ANSWER_MS, signal);
-  const versions = await Promise.all(
-    doubtful.map(({ controlAddr }) => askVersion(controlAddr, limit.signal).catch(onCode(""))),
+  const answers = await Promise.all(
+    doubtful.map(({ controlAddr }) => askVersion(controlAddr, limit.signal).catch(onCode(null))),
   );
   signal.throwIfAborted();
-  return doubtful.filter((_, at) => isUnsupportedVersion(versions[at]!)).map((one) => one.nodeId);
+  // Another manager may have a member's address by now, so the answer says whose version it is.
+  return answers.flatMap((one) => (one && isUnsupportedVersion(one.version) ? one.nodeId : []));
 }
 
 /**

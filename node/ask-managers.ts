@@ -2,7 +2,7 @@ import { once } from "node:events";
 import net from "node:net";
 import { abortable } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
-import { messageOf, unavailable } from "../lib/errors.ts";
+import { messageOf } from "../lib/errors.ts";
 import type { Caller } from "../proto/call.ts";
 import { ManagersService } from "../proto/generated.ts";
 import type { RaftMemberStatus } from "../raft/index.ts";
@@ -28,27 +28,40 @@ type Peer = Pick<RaftMemberStatus, "nodeId" | "addr" | "controlAddr" | "reachabl
 
 /**
  * Asks all managers for their status, in parallel. A manager that does not answer in time is reported with the
- * failure, and so is one whose address another manager has taken over. A peer without a node ID may be any manager.
+ * failure.
  */
-export function askManagers(
+export async function askManagers(
   peers: readonly Peer[],
   caller: Caller,
   modules: AskModules,
   signal: AbortSignal,
 ): Promise<readonly ManagerAnswer[]> {
-  return Promise.all(
+  const answers = await Promise.all(
     peers.map(async ({ nodeId, addr, controlAddr, reachable, learner }) => {
       const at = { addr: controlAddr, raftAddr: addr, isRaftOpen: reachable };
       const peer = { nodeId, ...at, isLearner: learner };
-      const ask = async (inner: AbortSignal): Promise<Timed> => {
-        const told = await timed(controlAddr, caller, modules, inner);
-        if (nodeId === "" || told.report.nodeId === nodeId) return told;
-        throw unavailable(`another manager, ${told.report.nodeId}, has its address now`);
-      };
+      const ask = (inner: AbortSignal): Promise<Timed> =>
+        timed(controlAddr, caller, modules, inner);
       const limitMs = MANAGER_ANSWER_MS * (reachable ? (modules.timeoutFactor ?? 1) : 1);
       return { ...peer, ...(await answerOf(ask, limitMs, modules, signal)) };
     }),
   );
+  return answers.map((answer) => ownAnswer(answer, answers));
+}
+
+/**
+ * A report counts for the manager that has sent it. Managers may have swapped their addresses, or a new one may have
+ * that of a dead one. A peer without a node ID stands for whichever manager has its address.
+ */
+function ownAnswer(asked: ManagerAnswer, all: readonly ManagerAnswer[]): ManagerAnswer {
+  const isOwn = ({ told }: ManagerAnswer): boolean => told?.report.nodeId === asked.nodeId;
+  if (asked.nodeId === "" || isOwn(asked)) return asked;
+  const elsewhere = all.find(isOwn);
+  if (elsewhere) return { ...asked, addr: elsewhere.addr, failure: "", told: elsewhere.told };
+  if (!asked.told) return asked;
+  const { report } = asked.told;
+  const failure = `another manager, ${report.nodeId}, has its address now`;
+  return { ...asked, failure, told: null, otherReport: report };
 }
 
 /** Tests whether the managers that this worker knows accept connections. Only managers get a full report. */

@@ -30,8 +30,10 @@ function compare(a: ManagerAnswer, b: ManagerAnswer): number {
   return terms || (left?.lastIndex ?? 0) - (right?.lastIndex ?? 0);
 }
 
+/** Managers that this one does not know count too: they may have replaced the others while it was cut off. */
 function leaderOf(managers: readonly ManagerAnswer[]): string | undefined {
-  return managers.find(({ told }) => told?.report.leaderId)?.told?.report.leaderId;
+  const reports = managers.map(({ told, otherReport }) => told?.report ?? otherReport);
+  return reports.find((report) => report?.leaderId)?.leaderId;
 }
 
 /** Whether the leader may have just lost its quorum, since too few managers answer. It will step down soon. */

@@ -47,7 +47,7 @@ export async function comparison(
       error ? reject(error) : resolve(bound),
     );
   });
-  const peer = { nodeId: "m2", addr: "", controlAddr: `127.0.0.1:${port}` };
+  const peer = { nodeId: CALLER.nodeId, addr: "", controlAddr: `127.0.0.1:${port}` };
   const peers = Array.from({ length: MANAGERS - 1 }, () => ({
     ...peer,
     reachable: true,

@@ -30,9 +30,10 @@ async function open(versions: Readonly<Record<string, string | undefined>>) {
     if (state.isNeeded) throw failedPrecondition("the quorum would be lost");
     local.members = local.members.filter((member) => member.id !== id);
   };
-  const askVersion = async (addr: string): Promise<string> => {
+  const askVersion = async (addr: string) => {
     state.asked.push(addr);
-    return versions[addr] ?? Promise.reject(unavailable("it is down"));
+    const version = versions[addr];
+    return version ? { nodeId: addr, version } : Promise.reject(unavailable("it is down"));
   };
   const raft = { status: () => local.status(), removeMember };
   const modules = { store, clock, log: silentLog, raft, askVersion };
@@ -62,6 +63,13 @@ describe("managers from before the baseline", () => {
     await clock.advance(10_000);
     await waiting;
     assert.deepEqual(members(), ["self", "current"]);
+  });
+
+  it("do not take the member with them whose address they have", async () => {
+    const { modules, members } = await open({ old: "0.5.0", moved: "0.7.0" });
+    const askVersion = () => modules.askVersion("old");
+    await untilManagersSupported({ ...modules, askVersion }, signal);
+    assert.deepEqual(members(), ["self", "current", "moved"]);
   });
 
   it("never make the leader remove itself", async () => {

@@ -51,17 +51,40 @@ describe("querying the status of managers", () => {
     );
   });
 
-  it("does not take the answer of a new manager for that of a dead one at the same address", async () => {
-    const connect = (() => ({
-      api: () => ({ report: () => Promise.resolve(make("ReportResponse", { nodeId: "new" })) }),
-      close: () => {},
-    })) as unknown as AskModules["connect"];
-    const peers = ["dead", "new", ""].map((nodeId) => ({ ...peer("shared"), nodeId }));
-    const answers = await askManagers(peers, CALLER, { clock: new SimClock(), connect }, signal);
-    assert.deepEqual(
-      answers.map(({ told, failure }) => told?.report.nodeId ?? failure),
-      ["another manager, new, has its address now", "new", "new"],
-    );
+  describe("when addresses have changed hands", () => {
+    /** Each peer is asked at `NODE:1`, where the manager that `owners` names answers. */
+    function ask(owners: Readonly<Record<string, string>>) {
+      const connect = ((addr: string) => {
+        const answer = make("ReportResponse", { nodeId: owners[addr.replace(":1", "")] });
+        return { api: () => ({ report: () => Promise.resolve(answer) }), close: () => {} };
+      }) as unknown as AskModules["connect"];
+      const peers = Object.keys(owners).map(peer);
+      return askManagers(peers, CALLER, { clock: new SimClock(), connect }, signal);
+    }
+
+    it("does not take the answer of a new manager for that of a dead one", async () => {
+      const [dead, successor] = await ask({ dead: "new", new: "new" });
+      assert.deepEqual(
+        [dead?.told, dead?.failure, dead?.otherReport?.nodeId],
+        [null, "another manager, new, has its address now", "new"],
+      );
+      assert.equal(successor?.told?.report.nodeId, "new");
+    });
+
+    it("gives each manager its own report, and the address at which it has answered", async () => {
+      const answers = await ask({ a: "b", b: "a" });
+      assert.deepEqual(
+        answers.map(({ nodeId, addr, told }) => [nodeId, addr, told?.report.nodeId]),
+        [
+          ["a", "b:1", "a"],
+          ["b", "a:1", "b"],
+        ],
+      );
+    });
+
+    it("takes any manager's answer for a peer without a node ID", async () => {
+      assert.equal((await ask({ "": "a" }))[0]?.told?.report.nodeId, "a");
+    });
   });
 
   it("only tests the connection on workers", async () => {

@@ -41,6 +41,12 @@ describe("the plan of a recovery", () => {
     assert.deepEqual([refusal, best, mayLackChanges], ["", "a", false]);
   });
 
+  it("starts no second cluster beside the managers that have replaced the others", () => {
+    const otherReport = make("ReportResponse", { nodeId: "new", leaderId: "new" });
+    const managers = [manager("a", [2, 9]), { ...manager("b"), otherReport }, manager("c")];
+    assert.match(planRecovery(managers, "a").refusal, /manager new leads it/);
+  });
+
   it("recognises a leader that has lost its quorum and will step down", () => {
     const led = manager("a", [2, 9], { leaderId: "a" });
     const isDoubtful = (...others: ManagerAnswer[]): boolean =>
