@@ -27,6 +27,9 @@ export interface Network {
 /** Links of container engines, which `swarmd` does not advertise either. */
 const CONTAINER_LINKS = "docker|br-|veth|virbr|cni|vx-|ov-|ovbr|ovvx|skep0 ";
 
+const NAT_REMEDY =
+  "If the other nodes do not reach that address at all, as behind NAT, give --advertise-addr or set up a tunnel";
+
 /** The address that a host will advertise; empty if that cannot be told. */
 async function addressOf(host: Host, advertiseAddr: string, leader: string): Promise<string> {
   if (isIP(advertiseAddr)) return advertiseAddr;
@@ -47,7 +50,7 @@ export function closed(from: Host, to: Host, address: string, port: string): Obs
   return {
     Subject: to.destination,
     Cause: `${from.destination} cannot reach its port ${port} at ${address}`,
-    Remedy: `open it for the other nodes, also at your provider. For example: ufw allow ${port}; with firewalld: firewall-cmd --add-port=${port}, and again with --permanent. If the other nodes do not reach that address at all, as behind NAT, give --advertise-addr or set up a tunnel`,
+    Remedy: `open it for the other nodes, also at your provider. For example: ufw allow ${port}; with firewalld: firewall-cmd --add-port=${port}, and again with --permanent`,
   };
 }
 
@@ -79,7 +82,8 @@ export async function closedPorts(
       for (const from of sources) {
         const isClosed = protocol === "tcp" ? isBlocked : dropsDatagrams;
         if (!(await isClosed(from.host, to.host, { host, port }))) continue;
-        found.push(closed(from.host, to.host, host, `${port}/${protocol}`));
+        const obstacle = closed(from.host, to.host, host, `${port}/${protocol}`);
+        found.push({ ...obstacle, Remedy: `${obstacle.Remedy}. ${NAT_REMEDY}` });
         break;
       }
     return found;

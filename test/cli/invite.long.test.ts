@@ -59,7 +59,7 @@ describe("swarm invite", () => {
       await invite("ada --project shop --plan"),
       /open TCP port 2376[^]*create the team shop[^]*use shop\.test[^]*give project shop[^]*give secret outer[^]*invite ada as operator in team shop/,
     );
-    assert.match(await invite("ada --project shop", 1), /add --yes/);
+    assert.match(await invite("ada --project shop", 1), /add --yes(?! --project)/);
     await invite("ada --project shop", 1, answering("n"));
     assert.match(await invite("ada --project shpo --yes", 1), /shpo: it has no services/);
     assert.match(await invite("ada --yes", 1), /name the project with --project/);
