@@ -30,14 +30,15 @@ describe("the dashboard of a swarm that loses its leader", function () {
       // With two points, the followers have copied at least the first.
       await page.getByLabel("Time range").waitFor({ timeout: 2 * WAIT_MS });
       const firstPoint = async (): Promise<UsagePoint | undefined> => {
-        let usage: Usage | undefined;
-        await page.waitForResponse(async (one) => {
-          if (!one.ok() || !one.url().includes("/v1/usage")) return false;
-          // Chromium does not always keep a body that the page has read. Then the next reply has to do.
-          usage ??= (await one.json().catch(() => undefined)) as Usage | undefined;
-          return usage !== undefined;
-        });
-        return usage?.Points[0];
+        // Chromium does not always keep a body that the page has read, so the page sends its request once more.
+        const request = (
+          await page.waitForResponse((one) => one.ok() && one.url().includes("/v1/usage"))
+        ).request();
+        const usage = await page.evaluate(
+          async ({ url, headers }) => (await (await fetch(url, { headers })).json()) as Usage,
+          { url: request.url(), headers: request.headers() },
+        );
+        return usage.Points[0];
       };
       const before = await firstPoint();
       await leader.stop("SIGKILL");
